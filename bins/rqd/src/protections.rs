@@ -2,7 +2,8 @@
 
 use std::{collections::HashMap, ffi::OsString};
 
-/// The flags for which an empty value means no authentication, no encryption, no backups or no downgrade.
+/// The flags for which an empty value means no authentication, no encryption, no backups or no
+/// downgrade.
 pub(crate) const FLAGS: [&str; 22] = [
     "auth",
     "cluster-secret-file",

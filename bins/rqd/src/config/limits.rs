@@ -88,8 +88,8 @@ pub struct Limits {
 impl Limits {
     /// Converts the limit flags. Fails for negative durations and for sizes below their minimum.
     ///
-    /// `memory` is the memory available to this process. The defaults assume 8 GiB; with less, memory limits that are
-    /// not set explicitly are scaled down.
+    /// `memory` is the memory available to this process. The defaults assume 8 GiB; with less,
+    /// memory limits that are not set explicitly are scaled down.
     pub(crate) fn check(flags: &OwnFlags, memory: Option<u64>) -> Result<Self, ConfigError> {
         let is_explicit = |name: &str| flags.explicit.contains(name);
         let share = |name: &str, flag: u64| match memory {

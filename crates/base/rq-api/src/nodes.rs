@@ -70,7 +70,7 @@ pub fn encode_with_latencies(
     encode_with_error_codes(nodes, latencies, &ErrorCodes::new(), version, pretty)
 }
 
-/// Like [`encode_with_latencies`], and adds `error_codes` to each node that has an entry in `codes`.
+/// Like [`encode_with_latencies`], and adds `error_codes` to each node that appears in `codes`.
 pub fn encode_with_error_codes(
     nodes: &[(Node, Option<Condition>)],
     latencies: &BTreeMap<String, Latency>,

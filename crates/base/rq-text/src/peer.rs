@@ -1,8 +1,8 @@
 //! Why a node cannot work with a peer.
 //!
-//! A [`PeerFailure`] reaches other nodes and the tools as a text, with the codes of its kinds beside
-//! it. Releases before 0.8.0 send no codes, and recognize a kind by phrases in the text. Those
-//! phrases must therefore not change, and they are matched here only if the codes are missing.
+//! A [`PeerFailure`] reaches other nodes and the tools as a text and the codes of its kinds.
+//! Releases before 0.8.0 send no codes, and recognize a kind by phrases in the text. Those phrases
+//! must therefore not change, and they are matched here only if the codes are missing.
 
 /// An error's text for people, and its kinds for programs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error)]

@@ -38,8 +38,8 @@ pub struct Environment {
     pub execution: Execution,
     /// The transport to the other nodes.
     pub network: Arc<dyn Network>,
-    /// The newest rules by which entries are applied here: [`rq_sqlite::NEWEST_RULES`], except in tests
-    /// and with `-stay-compatible`.
+    /// The newest rules by which entries are applied here: [`rq_sqlite::NEWEST_RULES`], except in
+    /// tests and with `-stay-compatible`.
     pub rules: u32,
     /// The version of SQLite, as in `SQLITE_VERSION_NUMBER`: that of the library, except in tests.
     pub sqlite_number: u32,

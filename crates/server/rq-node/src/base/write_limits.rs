@@ -84,7 +84,7 @@ impl WriteLimits {
     }
 
     /// Derives the memory of a release before 0.8.0 from its settings. If this node has an explicit
-    /// `-limit-write-memory`, that member probably has one too, which says nothing about its memory.
+    /// `-limit-write-memory`, that member probably has one too, which does not reflect its memory.
     pub(crate) fn estimate_memory(&self, settings: Settings) -> u64 {
         let limit = settings.budget.memory;
         if (1..WRITE_MEMORY_DEFAULT).contains(&limit) && !self.own_limits.explicit.write_memory {

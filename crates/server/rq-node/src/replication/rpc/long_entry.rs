@@ -12,6 +12,7 @@ pub(crate) struct EntryQuery {
 
 /// How far a node has come with an entry.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
+#[expect(clippy::struct_excessive_bools, reason = "independent fields of a wire format")]
 pub(crate) struct EntryReport {
     /// The highest entry that the node may have applied, shown or acknowledged, if that is known.
     #[prost(uint64, optional, tag = "1")]
