@@ -197,10 +197,9 @@ fn profiling_flags_warn() {
 fn standard_output_stays_empty_and_the_log_records_the_lifecycle() {
     let mut node = Node::builder().flags(["-node-id=n1"]).start();
     node.execute(r#"["CREATE TABLE t(a)"]"#);
-    // The warning is logged asynchronously.
-    let start = Instant::now();
-    while !node.log().contains("is now Leader") && start.elapsed() < TIMEOUT {
-        thread::sleep(Duration::from_millis(10));
+    // The node may serve a request before it has logged either message.
+    for message in ["is now Leader", "visit the console"] {
+        rq_tests::wait_until(message, || node.log().contains(message));
     }
     let (http, raft) = (node.http_addr().to_owned(), node.raft_addr().to_owned());
     let directory = node.directory().to_str().unwrap().to_owned();
