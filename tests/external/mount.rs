@@ -60,6 +60,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(failures::a_stalled_download_moves_to_another_address),
         suite!(failures::an_agent_restart_fails_only_the_open_transaction),
         suite!(failures::a_shared_read_lock_does_not_outlast_the_lease),
+        suite!(failures::a_killed_mount_serves_no_read_although_its_agent_is_busy),
         suite!(failures::without_a_cluster_only_stale_reads_continue),
         suite!(failures::a_stalled_writer_loses_the_lock),
         suite!(failures::damaged_pages_stop_no_node),

@@ -11,7 +11,7 @@ use std::{
 use rq_tests::{Mount, Node, cluster::Cluster, signal_process, wait_until};
 use rustix::process::Signal;
 
-use super::{assert_fails, connect, hosts, number, rqctl};
+use super::{READ_LEASE, assert_fails, connect, hosts, number, rqctl};
 
 const COUNT: &str = "SELECT count(*) FROM t";
 const INSERT: &str = "INSERT INTO t VALUES (1)";
@@ -87,6 +87,30 @@ pub(super) fn a_shared_read_lock_does_not_outlast_the_lease() {
         assert_eq!((seen, number(&first, COUNT)), (count + 1, count));
         first.execute_batch("COMMIT").unwrap();
     }
+}
+
+/// The agent's main thread waits for the cluster when the file server dies.
+pub(super) fn a_killed_mount_serves_no_read_although_its_agent_is_busy() {
+    let mut node = node_with_table(&[]);
+    let mount = Mount::start(&hosts(&node), &[]);
+    let [reader, writer] = [(); 2].map(|()| connect(&mount.database()));
+    wait_until("the WAL is checkpointed", || number(&reader, "PRAGMA wal_checkpoint(FULL)") == 0);
+    reader.execute_batch("BEGIN").unwrap();
+    assert_eq!(number(&reader, COUNT), 0);
+    writer.execute_batch("BEGIN IMMEDIATE; INSERT INTO t VALUES (1)").unwrap();
+    node.process().signal(Signal::STOP);
+    let committing = thread::spawn(move || (writer.execute_batch("COMMIT"), writer));
+    // The commit should reach the agent, and the lease should still be valid.
+    thread::sleep(READ_LEASE / 10);
+    mount.process().signal(Signal::KILL);
+    let (commit, _writer) = committing.join().unwrap();
+    assert!(commit.is_err());
+    // This fails to release the read lock, so the next read needs no system call.
+    reader.execute_batch("COMMIT").unwrap();
+    thread::sleep(2 * READ_LEASE);
+    reader.busy_timeout(Duration::ZERO).unwrap();
+    assert_fails(reader.query_row(COUNT, [], |row| row.get::<_, i64>(0)), "lock");
+    node.process().signal(Signal::CONT);
 }
 
 pub(super) fn without_a_cluster_only_stale_reads_continue() {

@@ -16,6 +16,7 @@
 //! - The WAL never holds the commit frame of a transaction that the cluster has not acknowledged. So neither recovery nor a
 //!   checkpoint can revive a rejected commit.
 //! - A read transaction begins only under a usable read lease. The file server enforces that alone, even if the agent hangs.
+//!   If the file server dies, the agent ends all reading (`agent/seal`).
 //! - The file server's dispatch thread never waits. A deferred request has a deadline, and ends as soon as its process
 //!   obstructs the agent.
 //! - The copy is only a cache, and is never synced. Its stored position counts only if the checksum of all pages matches.

@@ -11,6 +11,7 @@ pub(crate) mod link;
 mod pages;
 mod renewer;
 mod replica;
+mod seal;
 mod shared;
 
 use std::{
@@ -36,6 +37,7 @@ use self::{
     copy::{LocalCopy, UnmountedCopy},
     link::{Download, Link},
     replica::Replica,
+    seal::IndexSealer,
     shared::Shared,
 };
 use crate::{
@@ -122,6 +124,7 @@ async fn serve(link: Arc<Link>, first_leases: oneshot::Receiver<Leases>) -> Resu
         }
     }
     let Some(FileEvent::Mounted) = files.next().await else { return Ok(()) };
+    let _sealer = IndexSealer::start(&config.database)?;
     let copy = LocalCopy::open(&config.database, &cache, sums)?;
     let changes = cache.change_record()?;
     Replica::new(Arc::clone(&link), files, copy, cache, changes).run().await

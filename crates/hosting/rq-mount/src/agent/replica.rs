@@ -122,7 +122,8 @@ impl Replica {
                 () = self.lock.advance() => {}
                 Some(result) = async { Some(self.fetch.as_mut()?.await) } => self.finish_fetch(result.ok()),
                 event = self.files.next() => match event {
-                    None | Some(FileEvent::Stop) => break self.stop(event.is_some()).await,
+                    None => break,
+                    Some(FileEvent::Stop) => break self.stop().await,
                     Some(event) => if let Err(error) = self.handle(event).await {
                         self.tolerate(error).await?;
                     }
@@ -156,27 +157,22 @@ impl Replica {
         Ok(())
     }
 
-    async fn stop(&mut self, is_orderly: bool) {
-        if is_orderly {
-            drop(self.checkpoint());
-        }
-        // The file server cannot do this if it has died.
+    async fn stop(&mut self) {
+        drop(self.checkpoint());
         self.copy.database.set_read_barrier();
-        if is_orderly {
-            // The supervisor has sent its last standing, which the renewer reads.
-            let shared = &self.link.shared;
-            shared.renew_now.notify_one();
-            let deadline = Instant::now() + READ_LEASE;
-            while !shared.state().standing.is_final && Instant::now() < deadline {
-                sleep(APPLY_RETRY).await;
-            }
-            let departure = shared.state().standing.departure();
-            drop(
-                self.link
-                    .call(self.link.encode(Action::Leave(departure)), Duration::ZERO, READ_LEASE)
-                    .await,
-            );
+        // The supervisor has sent its last standing, which the renewer reads.
+        let shared = &self.link.shared;
+        shared.renew_now.notify_one();
+        let deadline = Instant::now() + READ_LEASE;
+        while !shared.state().standing.is_final && Instant::now() < deadline {
+            sleep(APPLY_RETRY).await;
         }
+        let departure = shared.state().standing.departure();
+        drop(
+            self.link
+                .call(self.link.encode(Action::Leave(departure)), Duration::ZERO, READ_LEASE)
+                .await,
+        );
     }
 
     async fn handle(&mut self, event: FileEvent) -> Result<(), Error> {

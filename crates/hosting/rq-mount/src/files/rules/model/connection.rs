@@ -3,6 +3,7 @@
 //! Applications have the checkpoint of SQLite before 3.51.3. Where SQLite would retry a refused lock for seconds, the
 //! model gives up at once, which stands for a refusal that outlasts the retries.
 
+use super::dead_server::DeadServer;
 use super::world::{
     AGENT, FRAME_BYTES, Header, PAGES, Pages, Submission, UNUSED_MARK, Violation, World,
 };
@@ -101,6 +102,8 @@ pub(super) struct Locals {
     frames: usize,
     pub(super) is_reading: bool,
     is_writer: bool,
+    /// The state of a dead file server when the read began.
+    dead_server: Option<DeadServer>,
     pub(super) has_committed: bool,
 }
 
@@ -161,6 +164,7 @@ impl Connection {
         Step::Read(match step {
             ReadStep::Header if world.has_barrier && self.id != AGENT => return FINISH,
             ReadStep::Header => {
+                self.locals.dead_server = world.dead_server;
                 self.load_header(world);
                 ReadStep::ChooseMark
             }
@@ -191,6 +195,10 @@ impl Connection {
             ReadStep::Lock if is_writer && job == Job::Write => {
                 return Step::Write(WriteStep::Frame(PAGES - 1));
             }
+            ReadStep::Lock if self.id == AGENT => {
+                world.stall_agent();
+                return FINISH;
+            }
             ReadStep::Lock => return FINISH,
             ReadStep::Validate
                 if self.header != Some(world.header)
@@ -207,6 +215,9 @@ impl Connection {
                 ReadStep::Pages
             }
             ReadStep::Pages => {
+                if self.locals.dead_server.is_some_and(|server| server.is_lease_over) {
+                    world.violation = Some(Violation::ReadWithoutLease);
+                }
                 self.cache.get_or_insert(world.overlay(world.kernel, self.locals.backfill..frames));
                 return if job == Job::Read { FINISH } else { Step::Write(WriteStep::Lock) };
             }
@@ -289,6 +300,7 @@ impl Connection {
         world.has_barrier = false;
         world.backfill = 0;
         world.marks = [0, 0, UNUSED_MARK];
+        world.repeat_seal();
         self.header = Some(world.header);
         world.try_lock(self.id, WAL_READERS, Unlock);
     }

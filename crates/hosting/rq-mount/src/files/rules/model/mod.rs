@@ -4,6 +4,7 @@
 //! happen; the rules' own assertions are checked too.
 
 mod connection;
+mod dead_server;
 mod world;
 
 use std::{
@@ -13,9 +14,12 @@ use std::{
 
 use self::{
     connection::Job::{self, Checkpoint, MappedCheckpoint, Read, Truncate, Write},
+    dead_server::Sealing,
     world::{
         AGENT, Action,
-        Incident::{self, IdleCheckpoint, Kill, LeaseLoss, Overwrite, RemoteCommit, Timeout},
+        Incident::{
+            self, IdleCheckpoint, Kill, KillServer, LeaseLoss, Overwrite, RemoteCommit, Timeout,
+        },
         Violation, World,
     },
 };
@@ -130,6 +134,25 @@ fn a_refused_read_lock_would_commit_half_a_statement() {
         ([&[Write], &[]], &[LeaseLoss]),
         Violation::PartialCommit,
     );
+}
+
+/// Checks that one application reads without a lease after the faulty sealing, and only then.
+fn assert_needs_complete_seal(jobs: &'static [Job], faulty: Sealing) {
+    assert_safe(([jobs, &[]], &[RemoteCommit(0), KillServer(Sealing::Complete)]));
+    let world = World::new([jobs, &[]], &[RemoteCommit(0), KillServer(faulty)], None);
+    let mut search = Search::default();
+    assert_eq!(search.visit(&world), Some(Violation::ReadWithoutLease));
+    println!("with {faulty:?}, after\n{}", trace(world, &search.path));
+}
+
+#[test]
+fn an_agent_that_applies_pages_would_stop_the_readers_of_a_dead_server_too_late() {
+    assert_needs_complete_seal(&[Read, Read], Sealing::OnMainThread);
+}
+
+#[test]
+fn a_late_writer_would_remove_the_barrier_of_a_dead_server() {
+    assert_needs_complete_seal(&[Write, Read], Sealing::BarrierOnly);
 }
 
 #[test]

@@ -2,7 +2,10 @@
 
 use std::{collections::VecDeque, ops::Range, time::Duration};
 
-use super::connection::{Connection, Job, Locals, MARKS};
+use super::{
+    connection::{Connection, Job, Locals, MARKS},
+    dead_server::{DeadServer, Sealing},
+};
 use crate::{
     channel::{AgentResponse, CommitFrame, FileEvent},
     files::rules::{
@@ -42,6 +45,8 @@ pub(super) struct Submission {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Violation {
     StaleReadCommitted,
+    /// A transaction began after the lease of a dead file server had ended, and read pages.
+    ReadWithoutLease,
     PartialCommit,
     /// An application that does not write keeps the agent from writing.
     AgentBlocked,
@@ -60,6 +65,7 @@ pub(super) enum Incident {
     /// Every deadline passes.
     Timeout,
     Kill(usize),
+    KillServer(Sealing),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -71,6 +77,7 @@ pub(super) enum Action {
     Timer,
     KernelReportsWrite,
     Renewal,
+    Seal,
     Incident(Incident),
 }
 
@@ -105,6 +112,7 @@ pub(super) struct World {
     jobs: [&'static [Job]; 3],
     incidents: Vec<Incident>,
     agent: Agent,
+    pub(super) dead_server: Option<DeadServer>,
     pub(super) submission: Option<Submission>,
     pub(super) commits: usize,
     pub(super) violation: Option<Violation>,
@@ -159,6 +167,12 @@ impl World {
                 !it.is_waiting() && (it.task.is_some() || !self.jobs[it.id].is_empty()),
             )
         });
+        if self.dead_server.is_some() {
+            return steps
+                .chain([(Action::Seal, self.can_seal())])
+                .filter_map(|(action, is_enabled)| is_enabled.then_some(action))
+                .collect();
+        }
         let incidents = self.incidents.iter().map(|&incident| {
             let is_possible = match incident {
                 Incident::IdleCheckpoint => is_idle,
@@ -223,6 +237,7 @@ impl World {
                 }
             }
             Action::Renewal => self.rules.observe(self.now, Event::Lease(self.now + LEASE)),
+            Action::Seal => self.seal(),
             Action::Incident(incident) => self.suffer(incident),
         }
         for effect in self.rules.take_effects() {
@@ -238,7 +253,11 @@ impl World {
 
     /// Whether nothing waits, and a new reader would see the cluster's pages.
     pub(super) fn is_settled(&self) -> bool {
-        self.connections.iter().all(|it| it.task.is_none())
+        let is_idle = self.connections.iter().all(|connection| connection.task.is_none());
+        if self.dead_server.is_some() {
+            return is_idle;
+        }
+        is_idle
             && self.rules.kernel_cache.is_clean()
             && self.overlay(self.kernel, self.backfill..self.header.frames) == self.cluster
     }
@@ -255,6 +274,9 @@ impl World {
             connection.start(*self.jobs[id].split_off_first().unwrap());
         }
         connection.advance(self);
+        if id == AGENT {
+            self.repeat_seal();
+        }
         if connection.task.is_none() {
             let Locals { has_committed, .. } = std::mem::take(&mut connection.locals);
             let is_complete = self.backfill >= self.header.frames;
@@ -320,6 +342,15 @@ impl World {
                 self.rules.observe(self.now, Event::Tick);
                 self.is_timer_due = true;
             }
+            Incident::KillServer(sealing) => {
+                self.dead_server =
+                    Some(DeadServer { sealing, is_sealed: false, is_lease_over: false });
+                for connection in &mut self.connections {
+                    if connection.is_waiting() {
+                        connection.deferred = Some(Verdict::Refuse(libc::ENOTCONN));
+                    }
+                }
+            }
             Incident::Kill(id) => {
                 self.try_lock(id, u16::MAX, LockKind::Unlock);
                 self.connections[id] = Connection::new(id);
@@ -332,10 +363,18 @@ impl World {
     }
 
     pub(super) fn request(&mut self, id: usize, request: Request<'_>) -> Verdict {
+        if self.dead_server.is_some() {
+            return Verdict::Refuse(libc::ENOTCONN);
+        }
         self.rules.request(self.now, id as u64, request)
     }
 
     pub(super) fn lock(&mut self, id: usize, bytes: u16, kind: LockKind) -> Verdict {
+        // SQLite does not request a shared lock again that its process has failed to release.
+        let held = self.rules.locks.of(Holder { handle: id as u64, owner: 0 }).shared;
+        if self.dead_server.is_some() && kind == LockKind::Shared && held & bytes == bytes {
+            return Verdict::Grant;
+        }
         let process = id.try_into().unwrap();
         self.request(
             id,
