@@ -7,6 +7,7 @@
 
 mod application;
 pub mod directory;
+pub mod mount_table;
 pub mod patterns;
 pub mod sqlite_files;
 mod status;

@@ -1,32 +1,14 @@
 //! Reads what `/proc` says about processes and mounts. None of it sends a request to a FUSE file system.
 
-use std::{
-    collections::HashMap,
-    ffi::OsString,
-    fs,
-    os::unix::ffi::OsStringExt as _,
-    path::{Path, PathBuf},
-    sync::LazyLock,
-};
+use std::{collections::HashMap, fs, path::Path, sync::LazyLock};
 
-/// The source that the mount table shows for our mounts.
-pub const SOURCE: &str = "rq";
+use rq_mount_protocol::mount_table::parse_mount;
+pub use rq_mount_protocol::mount_table::{MountEntry, SOURCE};
 
 /// Whether `/proc` uses the process IDs of this process's namespace.
 static IS_OURS: LazyLock<bool> = LazyLock::new(|| {
     fs::read_link("/proc/self").is_ok_and(|link| link == Path::new(&std::process::id().to_string()))
 });
-
-/// One of our mounts, or a bind mount of one of its files.
-#[derive(Debug, PartialEq, Eq)]
-pub struct MountEntry {
-    /// The device number, which is the same in all namespaces.
-    pub device: String,
-    /// The path inside the file system: `/`, or that of the bound file.
-    pub root: PathBuf,
-    /// The mount point.
-    pub point: PathBuf,
-}
 
 /// Our mounts as a process sees them; `process` is an ID or `self`.
 pub fn mounts(process: &str) -> Vec<MountEntry> {
@@ -37,27 +19,6 @@ pub fn mounts(process: &str) -> Vec<MountEntry> {
 /// Our topmost mount at this path, if there is one.
 pub fn mount_at(path: &Path) -> Option<MountEntry> {
     mounts("self").into_iter().rfind(|entry| entry.point == path)
-}
-
-fn parse_mount(line: &str) -> Option<MountEntry> {
-    let (place, file_system) = line.split_once(" - ")?;
-    let mut fields = place.split(' ').skip(2);
-    (file_system.starts_with("fuse") && file_system.split(' ').nth(1) == Some(SOURCE))
-        .then_some(())?;
-    let device = fields.next()?.to_owned();
-    Some(MountEntry { device, root: unescape(fields.next()?)?, point: unescape(fields.next()?)? })
-}
-
-/// Decodes the octal escapes of the mount table.
-fn unescape(field: &str) -> Option<PathBuf> {
-    let mut parts = field.split('\\');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        let (code, rest) = part.split_at_checked(3)?;
-        bytes.push(u8::from_str_radix(code, 8).ok()?);
-        bytes.extend(rest.as_bytes());
-    }
-    Some(OsString::from_vec(bytes).into())
 }
 
 /// The process that a thread belongs to; 0 if it is not visible, as in another container.
@@ -130,19 +91,4 @@ pub fn is_in_foreground() -> bool {
     let fields: Vec<&str> =
         stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
     matches!(fields[..], [_, _, group, _, _, foreground, ..] if group == foreground)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_our_mounts_are_read_from_the_table() {
-        let entry =
-            parse_mount(r"61 25 0:52 /app.db /srv/my\040app/a\134b rw shared:1 - fuse.rq rq rw")
-                .unwrap();
-        assert_eq!((&entry.device[..], entry.root.to_str()), ("0:52", Some("/app.db")));
-        assert_eq!(entry.point, Path::new(r"/srv/my app/a\b"));
-        assert_eq!(parse_mount("61 25 0:52 / /mnt rw - fuse.sshfs host: rw"), None);
-    }
 }
