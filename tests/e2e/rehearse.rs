@@ -178,7 +178,12 @@ fn a_tool_is_kept_from_the_cluster_or_else_reported() {
     desk.expect("rqctl rehearse --strict -- sh tool", 8, "author.name was dropped");
     desk.expect("rqctl rehearse -- alembic upgrade head", 11, "alembic.ini names the real cluster");
     assert_eq!(node.value("SELECT count(name) FROM author"), 2);
-    let output = desk.expect("rqctl rehearse -- env -u SHOP sh tool", 3, "nothing was rehearsed");
+    let output = desk.expect(
+        "rqctl rehearse --unconfined -- env -u SHOP sh tool",
+        3,
+        "nothing was rehearsed",
+    );
+    assert!(output.contains("not confined: with --unconfined"), "{output}");
     assert!(output.contains("REAL cluster changed") && !output.contains("No diff"), "{output}");
     desk.expect(after(&output, "for details, run: "), 0, "ALTER TABLE author DROP name");
 }

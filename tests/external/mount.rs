@@ -8,6 +8,7 @@ mod files;
 mod hosts;
 pub(crate) mod libraries;
 mod nemesis;
+mod rehearsals;
 mod safety;
 mod starting;
 mod supervision;
@@ -138,6 +139,9 @@ pub(crate) fn rule_suites() -> Vec<Suite> {
         suite!(safety::a_failed_commit_that_may_appear_is_logged, libraries::need),
         suite!(app_data::a_running_application_is_exported_restored_and_removed_alone),
         suite!(app_data::create_handles_mount_points_and_processes_in_containers),
+        suite!(rehearsals::a_command_cannot_connect_to_the_cluster),
+        suite!(rehearsals::a_command_cannot_open_a_mount_of_the_cluster),
+        suite!(rehearsals::the_runbook_rehearses_django, applications::need_django),
         suite!(safety::a_forked_child_writes),
         suite!(safety::ignored_attributes_are_logged),
         suite!(waits::a_waiting_checkpoint_stops_no_reader, libraries::need),

@@ -9,6 +9,7 @@ mod application;
 pub mod directory;
 pub mod mount_table;
 pub mod patterns;
+pub mod rehearsal;
 pub mod sqlite_files;
 mod status;
 mod stream;

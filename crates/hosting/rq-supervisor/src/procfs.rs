@@ -2,8 +2,8 @@
 
 use std::{collections::HashMap, fs, path::Path, sync::LazyLock};
 
-use rq_mount_protocol::mount_table::parse_mount;
 pub use rq_mount_protocol::mount_table::{MountEntry, SOURCE};
+use rq_mount_protocol::{mount_table::parse_mount, rehearsal::Mark};
 
 /// Whether `/proc` uses the process IDs of this process's namespace.
 static IS_OURS: LazyLock<bool> = LazyLock::new(|| {
@@ -24,6 +24,12 @@ pub fn mount_at(path: &Path) -> Option<MountEntry> {
 /// The process that a thread belongs to; 0 if it is not visible, as in another container.
 pub fn process_of(thread: u32) -> u32 {
     status_field(thread, "Tgid:").unwrap_or(0)
+}
+
+/// The mark of the rehearsal that a process or thread belongs to, if any.
+pub fn rehearsal_mark(thread: u32) -> Option<Mark> {
+    let limits = fs::read_to_string(format!("/proc/{thread}/limits")).ok().filter(|_| *IS_OURS)?;
+    Mark::from_limits(&limits)
 }
 
 /// The children of this process.

@@ -13,6 +13,7 @@ use fuser::{
     ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyLock,
     ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
+use rq_mount_protocol::rehearsal::Mark;
 use rq_supervisor::{clock, procfs};
 use rq_sync::lock;
 
@@ -148,6 +149,10 @@ impl Filesystem for FileServer {
 
     fn lookup(&self, _: &Request, _: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let state = lock(&self.0);
+        if let Some(mark) = name.to_str().and_then(Mark::from_probe_name) {
+            let is_refused = state.settings.refused_marks.contains(&mark);
+            return reply.error(if is_refused { Errno::ECONNREFUSED } else { Errno::EXDEV });
+        }
         let kind = FileKind::ALL.into_iter().find(|kind| name == state.name(*kind).as_str());
         match kind.ok_or(Errno::ENOENT).and_then(|kind| state.attributes(kind.inode())) {
             Ok(attributes) => reply.entry(&TTL, &attributes, Generation(0)),
@@ -240,7 +245,16 @@ impl Filesystem for FileServer {
 
     fn open(&self, request: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
         let process = procfs::process_of(request.pid());
+        let mark = procfs::rehearsal_mark(request.pid());
         let mut state = lock(&self.0);
+        if mark.is_some_and(|mark| state.settings.refused_marks.contains(&mark)) {
+            let message = format!(
+                "process {process} may not open the real database, because rqctl rehearse has \
+                 started that process; mount the copy instead, as rqctl manual migration shows"
+            );
+            state.report(Report::warning("rehearsal", message));
+            return reply.error(Errno::EACCES);
+        }
         // The agent opens files on its main thread.
         let is_agent = state.agent.as_ref().is_some_and(|(agent, _)| *agent == request.pid());
         let Some(file) = FileKind::of(ino) else { return reply.error(Errno::EISDIR) };

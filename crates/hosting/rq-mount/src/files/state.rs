@@ -9,6 +9,7 @@ use std::{
     sync::{Arc, Condvar},
 };
 
+use rq_mount_protocol::rehearsal::Mark;
 use rq_supervisor::{clock, lines, procfs};
 use tokio::sync::mpsc::Sender;
 
@@ -37,6 +38,8 @@ pub(crate) struct FileSettings {
     pub(crate) read_only: bool,
     pub(crate) stale_reads: bool,
     pub(crate) is_exclusive: bool,
+    /// The marks of the rehearsals for which this is the real database.
+    pub(crate) refused_marks: Vec<Mark>,
 }
 
 /// Everything that the file server has.

@@ -94,9 +94,9 @@ impl MountHost {
     fn handle_report(&mut self, report: Report) -> Result<(), Error> {
         match report {
             Report::Prepared { cluster, page_size } => {
+                self.plan.set_cluster(cluster);
                 let (server, mount_points) =
                     mount_points::mount(&self.plan, page_size, &self.report_sender)?;
-                self.plan.agent.cluster = Some(cluster);
                 self.agent.attach(&server)?;
                 self.mount = Some((server, mount_points));
                 if self.options.exclusive.is_some() {

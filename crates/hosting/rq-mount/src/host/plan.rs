@@ -1,8 +1,12 @@
 //! Checks the options and the host, before anything is fetched or mounted.
 
-use std::path::{Path, PathBuf};
+use std::{
+    env,
+    path::{Path, PathBuf},
+};
 
 use nix::unistd::{Gid, Uid};
+use rq_mount_protocol::rehearsal::{CACHE_VARIABLE, Mark};
 use rq_supervisor::{
     Error, address,
     checks::{cache_path, check_fuse, check_lease, check_program, resolve, usage},
@@ -10,6 +14,7 @@ use rq_supervisor::{
     command::Account,
     lines,
     mounting::{self, StaleMounts},
+    procfs,
 };
 
 use super::mount_points;
@@ -32,7 +37,8 @@ impl Plan {
             address::check_options(&options.command.addresses, lease)?;
         }
         let directory = resolve(&options.directory)?;
-        let cache = cache_path(options.cache.clone(), &directory)?;
+        let rehearsal_cache = env::var_os(CACHE_VARIABLE).map(PathBuf::from);
+        let cache = cache_path(rehearsal_cache.or(options.cache.clone()), &directory)?;
         let bind = options.bind.as_deref().map(|path| bind_path(path, &directory)).transpose()?;
         let agent = AgentConfig {
             connection: options.connection.clone().into(),
@@ -57,6 +63,16 @@ impl Plan {
             mounting::check_access(&directory)?;
         }
         Ok(Self { directory, bind, cache: Cache(cache), files, agent })
+    }
+
+    /// Records the ID of the cluster, which the agent has learned.
+    pub(super) fn set_cluster(&mut self, cluster: String) {
+        self.files.refused_marks = vec![Mark::of_cluster(&cluster)];
+        // A mount that a rehearsal has started shows the copy.
+        if procfs::rehearsal_mark(std::process::id()).is_none() {
+            self.files.refused_marks.push(Mark::ANY_CLUSTER);
+        }
+        self.agent.cluster = Some(cluster);
     }
 }
 
@@ -91,6 +107,7 @@ fn file_settings(options: &Options) -> Result<FileSettings, Error> {
         read_only: options.read_only,
         stale_reads: options.stale_reads,
         is_exclusive: options.exclusive.is_some(),
+        refused_marks: Vec::new(),
     })
 }
 

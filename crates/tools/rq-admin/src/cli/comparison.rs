@@ -34,6 +34,7 @@ pub struct Diff {
 
 /// The arguments of `rehearse`.
 #[derive(Args, Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct Rehearse {
     /// SQL scripts to run on the copy in order, as for `load` [default: standard input; on a terminal, open rqsh]
     #[arg(value_name = "SCRIPT", value_hint = ValueHint::FilePath, value_parser = place(), conflicts_with = "command")]
@@ -62,6 +63,12 @@ pub struct Rehearse {
     /// Path of rqd [default: next to this program, or in PATH]
     #[arg(long, value_name = "FILE", value_hint = ValueHint::ExecutablePath)]
     pub rqd: Option<PathBuf>,
+    /// Let the command connect to no TCP port but the copy's, and refuse a command that cannot be confined
+    #[arg(long)]
+    pub offline: bool,
+    /// Do not keep the command from the ports and mounts of the real cluster
+    #[arg(long, conflicts_with = "offline")]
+    pub unconfined: bool,
     /// Migration tool to run. In its arguments, {url} is the copy's URL with credentials, {host} its address, and
     /// {token} its token for libSQL's clients
     #[arg(last = true, value_hint = ValueHint::CommandWithArguments)]

@@ -12,7 +12,7 @@ use rq_terminal::{
     terminal::warn,
 };
 
-use super::{migration_tool, piped::PipedScript};
+use super::{confinement, migration_tool, piped::PipedScript, setup::ClusterSetup};
 use crate::{
     Context,
     backup::{
@@ -106,12 +106,15 @@ impl Migration {
         Ok(Self::Shell(program, script))
     }
 
-    /// Refuses a migration that evidently leads to the real cluster, which has these addresses.
-    pub(super) fn check_target(&self, addresses: &[String]) -> Result<(), Failure> {
+    /// Refuses a migration that evidently leads to the real cluster.
+    pub(super) fn check_target(&self, setup: &ClusterSetup) -> Result<(), Failure> {
         match self {
-            Self::Tool(words) => migration_tool::check_command(words, addresses),
+            Self::Tool(words) => {
+                migration_tool::check_command(words, &setup.addresses)?;
+                confinement::check(setup, words)
+            }
             Self::Shell(_, Some(script)) => {
-                migration_tool::check_dot_commands(&script.commands, addresses)
+                migration_tool::check_dot_commands(&script.commands, &setup.addresses)
             }
             Self::Scripts(_) | Self::Shell(_, None) => Ok(()),
         }
@@ -121,7 +124,7 @@ impl Migration {
         self,
         context: &Context,
         node: &TemporaryNode,
-        addresses: &[String],
+        setup: &ClusterSetup,
     ) -> Result<(), Failure> {
         match self {
             Self::Scripts(inputs) => {
@@ -133,8 +136,7 @@ impl Migration {
                 Ok(())
             }
             Self::Tool(words) => {
-                let running =
-                    migration_tool::run(context, &words, Stdio::inherit(), node, addresses);
+                let running = migration_tool::run(context, &words, Stdio::inherit(), node, setup);
                 unless_stopped(running, INTERRUPTED).await
             }
             Self::Shell(program, script) => {
@@ -155,7 +157,7 @@ impl Migration {
                 };
                 let words = [program.display().to_string()];
                 tokio::select! {
-                    result = migration_tool::run(context, &words, input, node, addresses) => result,
+                    result = migration_tool::run(context, &words, input, node, setup) => result,
                     failure = terminated => Err(failure),
                 }
             }

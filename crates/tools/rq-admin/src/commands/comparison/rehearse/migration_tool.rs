@@ -7,12 +7,17 @@ use std::{
     time::Duration,
 };
 
+use rq_mount_protocol::rehearsal::CACHE_VARIABLE;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Format,
 };
 
-use super::environment::{CopyAddress, find_address, read_configuration, redirections};
+use super::{
+    confinement,
+    environment::{CopyAddress, find_address, read_configuration, redirections},
+    setup::ClusterSetup,
+};
 use crate::{
     Context,
     backup::{integrity::scratch, temporary_node::TemporaryNode},
@@ -51,11 +56,11 @@ pub(super) fn check_command(words: &[String], addresses: &[String]) -> Result<()
     let tools = CONFIGURATION_FILES.iter().filter(|(tool, _)| uses_configuration(tool));
     for file in tools.flat_map(|(_, files)| *files) {
         let text = read_configuration(Path::new(file)).unwrap_or_default();
-        // An address after `process.env` is only a default.
-        let mut settings = text.lines().filter(|line| {
-            !line.trim_start().starts_with(['#', ';', '/']) && !line.contains(".env")
-        });
-        if let Some(address) = settings.find_map(|line| find_address(line, addresses)) {
+        let mut settings = text
+            .lines()
+            .filter(|line| !line.trim_start().starts_with(['#', ';', '/']))
+            .map(without_defaults);
+        if let Some(address) = settings.find_map(|line| find_address(&line, addresses)) {
             return Err(refusal(
                 file,
                 address,
@@ -64,6 +69,26 @@ pub(super) fn check_command(words: &[String], addresses: &[String]) -> Result<()
         }
     }
     Ok(())
+}
+
+/// Removes the rest of each property that reads the environment, as in `url: process.env.URL ?? …`.
+/// An address there is only a default, unlike an address in another property on the same line.
+fn without_defaults(line: &str) -> String {
+    let mut kept = Vec::new();
+    let mut is_default = false;
+    for part in line.split([',', '{', ';']) {
+        // The colon of a URL or of a port does not end the name of a property.
+        let is_property = part.split_once(':').is_some_and(|(_, value)| {
+            !value.starts_with(|first: char| first == '/' || first.is_ascii_digit())
+        });
+        if is_default && !is_property {
+            continue;
+        }
+        let before_variable = part.split_once(".env").map(|(before, _)| before);
+        is_default = before_variable.is_some();
+        kept.push(before_variable.unwrap_or(part));
+    }
+    kept.join(" ")
 }
 
 /// Refuses a script of the shell that would connect to the real cluster.
@@ -81,13 +106,13 @@ fn refusal(place: &str, address: &str, remedy: &str) -> Failure {
     Failure::new(Exit::Refused, message)
 }
 
-/// Runs a command line until it exits. `addresses` are those of the real cluster, as `HOST:PORT`.
+/// Runs a command line until it exits.
 pub(super) async fn run(
     context: &Context,
     words: &[String],
     input: Stdio,
     node: &TemporaryNode,
-    addresses: &[String],
+    setup: &ClusterSetup,
 ) -> Result<(), Failure> {
     let (user, password) = (&node.credentials.user, &node.credentials.password);
     let host = &node.address;
@@ -99,7 +124,7 @@ pub(super) async fn run(
     command.args(words[1..].iter().map(|word| {
         word.replace("{url}", &url).replace("{host}", host).replace("{token}", &token)
     }));
-    command.stdin(input).envs(redirections(words, addresses, &copy));
+    command.stdin(input).envs(redirections(words, &setup.addresses, &copy));
     for (name, _) in env::vars_os() {
         // The session bus leads to the keyring.
         if name.to_string_lossy().starts_with("RQ_") || name == "DBUS_SESSION_BUS_ADDRESS" {
@@ -114,6 +139,7 @@ pub(super) async fn run(
         ("RQ_USER", user),
         ("RQ_PASSWORD", password),
     ]);
+    command.env(CACHE_VARIABLE, configuration.path().join("mount"));
     if context.global.output != Format::Table {
         command.stdout(io::stderr());
     }
@@ -126,7 +152,9 @@ pub(super) async fn run(
     fs::create_dir(&folder)
         .and_then(|()| fs::write(folder.join("rqshrc"), ".prompt 'copy {state}>'\n"))
         .map_err(failed)?;
-    let mut tool = RunningTool(command.spawn().map_err(failed)?);
+    let port = host.rsplit(':').next().and_then(|port| port.parse().ok()).unwrap_or_default();
+    let (child, hints) = confinement::spawn(&mut command, setup, words, port)?;
+    let mut tool = RunningTool(child.map_err(failed)?);
     loop {
         match tool.0.try_wait().map_err(failed)? {
             None => tokio::time::sleep(POLL_INTERVAL).await,
@@ -134,8 +162,30 @@ pub(super) async fn run(
             Some(status) => {
                 // Ctrl-C reaches the tool too. The caller must see its own signal first.
                 tokio::time::sleep(POLL_INTERVAL).await;
+                for hint in hints {
+                    context.say(&format!("note: {hint}"));
+                }
                 return Err(Failure::new(Exit::Sql, format!("{program} failed ({status})")));
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_default_of_a_variable_may_name_the_cluster() {
+        for (line, names_cluster) in [
+            ("credentials: { url: 'http://db:4001', authToken: process.env.TOKEN },", true),
+            ("credentials: { authToken: process.env.TOKEN, url: 'http://db:4001' },", true),
+            ("url: 'http://db:4001' // not in .env", true),
+            ("url: `http://db:4001?authToken=${process.env.TOKEN}`", true),
+            ("url: process.env.DATABASE_URL ?? 'http://db:4001', authToken: 'a'", false),
+            ("url: Deno.env.get('DATABASE_URL', 'http://db:4001')", false),
+        ] {
+            assert_eq!(without_defaults(line).contains("db:4001"), names_cluster, "{line}");
         }
     }
 }

@@ -1,5 +1,6 @@
 //! `rehearse`: runs a migration on a temporary copy of the database, and reports what it would do to the cluster.
 
+mod confinement;
 mod copy;
 mod environment;
 mod findings;
@@ -52,14 +53,14 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
         return Ok(());
     }
     let setup = ClusterSetup::query(context, args).await?;
-    migration.check_target(&setup.addresses)?;
+    migration.check_target(&setup)?;
     let (_directory, before, source) =
         Box::pin(fetch_database(context, args.from.as_deref(), args.at.as_ref())).await?;
     context.say_despite_quiet(&format!("rehearsing on a temporary copy of {source}"));
     let start_copy =
         || Box::pin(unless_stopped(copy::start(context, &rqd, &setup, &before), INTERRUPTED));
     if let Some(shell) = queries {
-        match Box::pin(shell.run(context, &start_copy().await?, &setup.addresses)).await {
+        match Box::pin(shell.run(context, &start_copy().await?, &setup)).await {
             Err(failure) if failure.exit != Exit::Sql => return Err(failure),
             // The second run decides whether the script fails.
             _ => {}
@@ -106,7 +107,7 @@ async fn observe(
         None => None,
     };
     let earlier_statements = copy::count_statements(&node.client).await?;
-    let running = Box::pin(migration.run(context, node, &setup.addresses));
+    let running = Box::pin(migration.run(context, node, setup));
     let (outcome, longest_wait) = copy::with_longest_wait(&node.client, running).await;
     let checking = Box::pin(warn_of_cluster_change(context, watch));
     let outcome = match outcome {

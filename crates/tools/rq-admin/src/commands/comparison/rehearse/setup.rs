@@ -16,6 +16,27 @@ use crate::{
     cluster::{MemberRequests as _, survey},
 };
 
+/// What the command may connect to.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Reach {
+    Everything,
+    #[default]
+    AllButCluster,
+    CopyOnly,
+}
+
+impl Reach {
+    fn of(args: &Rehearse) -> Self {
+        if args.unconfined {
+            Self::Everything
+        } else if args.offline {
+            Self::CopyOnly
+        } else {
+            Self::AllButCluster
+        }
+    }
+}
+
 /// What the rehearsal needs to know about the real cluster.
 #[derive(Default)]
 pub(super) struct ClusterSetup {
@@ -23,6 +44,10 @@ pub(super) struct ClusterSetup {
     pub(super) flags: Vec<String>,
     /// The addresses of the cluster, as `HOST:PORT`.
     pub(super) addresses: Vec<String>,
+    /// The addresses that the members listen on, which may have other ports than they advertise.
+    pub(super) listening_addresses: Vec<String>,
+    pub(super) cluster_id: Option<String>,
+    pub(super) reach: Reach,
     /// A client for the cluster, if the cluster is reachable.
     pub(super) client: Option<Client>,
     /// The release of each reachable member, if its version can be parsed.
@@ -33,7 +58,7 @@ pub(super) struct ClusterSetup {
 impl ClusterSetup {
     pub(super) async fn query(context: &Context, args: &Rehearse) -> Result<Self, Failure> {
         let client = context.client()?;
-        let mut setup = Self::default();
+        let mut setup = Self { reach: Reach::of(args), ..Self::default() };
         setup
             .flags
             .extend(args.extensions_path.iter().map(|paths| format!("-extensions-path={paths}")));
@@ -73,6 +98,12 @@ impl ClusterSetup {
             warn("the cluster has extensions; give them to the copy with --extensions-path");
         }
         let states = cluster.members.iter().filter_map(|member| member.state.as_ref().ok());
+        for state in states.clone() {
+            let sections = [&state.document["http"], &state.document["mux"]];
+            let addresses = sections.iter().filter_map(|section| section["bind_addr"].as_str());
+            setup.listening_addresses.extend(addresses.map(str::to_owned));
+        }
+        setup.cluster_id = status["store"]["cluster_id"].as_str().map(str::to_owned);
         setup.releases = states.map(|state| state.release).collect();
         let leader = cluster.leader().and_then(|leader| leader.client(&client).ok());
         let mark = HistoryMark::take(leader.as_ref().unwrap_or(&client)).await;
