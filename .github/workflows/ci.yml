@@ -50,7 +50,7 @@ jobs:
           path: |
             ~/.cache/rq-ci
             ~/.cargo/registry
-          key: dependencies-1.95-${{ matrix.shard }}-${{ runner.arch }}-${{ hashFiles('Cargo.toml', 'Cargo.lock') }}
+          key: dependencies-1.95-${{ matrix.shard }}-${{ runner.arch }}-${{ hashFiles('Cargo.toml', 'Cargo.lock', '.ci/profile.toml') }}
       # The external tier creates network namespaces, mounts and control groups.
       - name: Run .ci/run as root
         run: |

@@ -33,6 +33,7 @@ const FOLDERS: [&str; 6] = ["base", "engine", "backup", "server", "tools", "host
 /// For each workspace package, the workspace packages that it may depend on.
 const EDGES: &[(&str, &[&str])] = &[
     ("xtask", &["rq-tests"]),
+    ("dev-features", &["rq-node", "rq-sqlite-source"]),
     ("rq-sql", &[]),
     ("rq-sync", &[]),
     ("rq-resolver", &[]),
@@ -216,7 +217,7 @@ const OWNERS: &[(&str, &[&str])] = &[
     // The archive's tests write to a database as another program would.
     ("rusqlite", &["rq-sqlite", "rq-node", "rq-archive", "rq-tests"]),
     ("libsqlite3-sys", &["rq-sqlite-source"]),
-    ("axum", &["rq-http", "rq-tests", "xtask"]),
+    ("axum", &["dev-features", "rq-http", "rq-tests", "xtask"]),
     // The tests of backups start a server.
     ("hyper", &["rq-http", "rq-backup", "rq-tests", "xtask"]),
     ("hyper-util", &["rq-http", "rq-backup", "rq-tests", "xtask"]),
@@ -236,7 +237,7 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("zstd", &["rq-compression", "rq-backup", "rq-node", "rqctl"]),
     ("prost", &["rq-history", "rq-mount-protocol", "rq-node", "rq-otlp"]),
     ("mimalloc", &["rqd", "xtask"]),
-    ("goldenscript", &["rq-sql", "rq-sqlite", "rq-storage", "rq-node", "rq-tests"]),
+    ("goldenscript", &["dev-features", "rq-sql", "rq-sqlite", "rq-storage", "rq-node", "rq-tests"]),
 ];
 
 /// Crates that have no async runtime and no networking.

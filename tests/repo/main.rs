@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test helper may panic like the test itself")]
 #![expect(clippy::print_stderr, reason = "a test prints its seed and what it observed")]
 
+mod features;
 mod fuzz;
 mod generated;
 mod imports;

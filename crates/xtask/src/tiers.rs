@@ -34,7 +34,7 @@ pub(crate) fn e2e(arguments: &TierArguments) -> Vec<TestRun> {
     runs
 }
 
-/// The runs of the end-to-end tier that the gate leaves out.
+/// The runs of the end-to-end tier besides `tests/e2e`.
 pub(crate) fn slow() -> [TestRun; 2] {
     [slow_tests(), simulations()]
 }

@@ -25,7 +25,7 @@ use tempfile::TempDir;
 use super::output;
 
 /// How `README.md` starts a node. The session runs the `rqd` under test instead of building another.
-const CARGO_RUN: &str = "cargo run --profile quick --bin rqd -- ";
+const CARGO_RUN: &str = "cargo run --features dev --bin rqd -- ";
 
 /// How documents start a demo. They may omit its output.
 const DEMO: &str = "rqctl demo --no-shell";
