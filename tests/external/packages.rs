@@ -107,9 +107,13 @@ fn archive() {
         output(command.current_dir(file.parent().unwrap()))
     };
     shell(&unpack.replace("amd64", ARCHITECTURE));
-    for name in
-        ["man/man1/rqd.1", "man/man7/rq-install.7", "zsh/site-functions/_rqsh", "doc/rq/copyright"]
-    {
+    for name in [
+        "man/man1/rqd.1",
+        "man/man7/rq-install.7",
+        "zsh/site-functions/_rqsh",
+        "doc/rq/copyright",
+        "doc/rq/NOTICES",
+    ] {
         assert!(place.path().join(".local/share").join(name).is_file(), "{name}");
     }
     let printed = shell(

@@ -10,6 +10,7 @@ mod generated;
 mod imports;
 mod layers;
 mod manual;
+mod notices;
 mod smoke;
 
 use std::fs;

@@ -27,6 +27,7 @@ RUN if ! command -v ssh && command -v apt-get; then \
 RUN id 1000 2>/dev/null || echo 'rq:x:1000:1000:rq:/rqlite/file:/bin/sh' >>/etc/passwd
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /source/LICENSE /usr/share/doc/rq/copyright
+COPY --from=build /source/crates/server/rq-http/NOTICES /usr/share/doc/rq/
 COPY --from=build /source/target/release/rqd /source/target/release/rqctl /source/target/release/rqsh \
     /source/bins/rqd/package/docker-entrypoint.sh /bin/
 RUN chmod 755 /bin/docker-entrypoint.sh && ln -s rqd /bin/rqlited && ln -s rqsh /bin/rqlite \

@@ -50,7 +50,7 @@ pub(crate) fn make(
     }
     let entry = workspace_root().join("bins/rqd/package/docker-entrypoint.sh");
     copy(&entry, &root.join("bin/docker-entrypoint.sh"), 0o755)?;
-    copy(&workspace_root().join("LICENSE"), &root.join("usr/share/doc/rq/copyright"), 0o644)?;
+    super::packages::stage_licenses(&root.join("usr"))?;
     add_from_debian(processor, work, &root)?;
     link("rqd", &root.join("bin/rqlited"))?;
     link("rqsh", &root.join("bin/rqlite"))?;

@@ -121,9 +121,16 @@ fn stage(programs: &Path, root: &Path, zsh: &str) -> Result<(), Failure> {
     stage_prefix(programs, &root.join("usr"), zsh)
 }
 
+/// Stages the license and the notices of the dependencies under `prefix`.
+pub(crate) fn stage_licenses(prefix: &Path) -> Result<(), Failure> {
+    let directory = prefix.join("share/doc/rq");
+    copy(&workspace_root().join("LICENSE"), &directory.join("copyright"), 0o644)?;
+    copy(&workspace_root().join("crates/server/rq-http/NOTICES"), &directory.join("NOTICES"), 0o644)
+}
+
 /// Stages the programs, the man pages, the completions and the license under `prefix`.
 pub(crate) fn stage_prefix(programs: &Path, prefix: &Path, zsh: &str) -> Result<(), Failure> {
-    copy(&workspace_root().join("LICENSE"), &prefix.join("share/doc/rq/copyright"), 0o644)?;
+    stage_licenses(prefix)?;
     for program in PROGRAMS {
         copy(&programs.join(program), &prefix.join("bin").join(program), 0o755)?;
         let page = format!("{program}.1");

@@ -353,4 +353,5 @@ fn the_console_and_the_licence_are_served() {
     fixture.get("/debug/pprof/heap").expect_text_error(404, "Unknown profile");
     let licence = fixture.get("/licenses");
     assert!(licence.text().contains("Apache License") && licence.text().contains("MIT"));
+    assert!(licence.text().contains("Tokio Contributors"));
 }
