@@ -54,7 +54,7 @@ impl Container {
                     PathBuf::from("/sys/fs/cgroup/memory").join(path),
                     "memory.limit_in_bytes",
                 )),
-                "" => Some((PathBuf::from("/sys/fs/cgroup").join(path), "memory.max")),
+                "" => Some((delegating_ancestor(path)?, "memory.max")),
                 _ => None,
             }
         };
@@ -65,6 +65,8 @@ impl Container {
                 fs::create_dir(&path).and_then(|()| fs::write(path.join(limit), BYTES.to_string()));
             match made {
                 Ok(()) => {
+                    // Swap would hide an excess. The file exists only in cgroup v2 with swap.
+                    drop(fs::write(path.join("memory.swap.max"), "0"));
                     // The default temporary directory may be in memory, which counts against the limit.
                     let place = TempDir::new_in(env!("CARGO_TARGET_TMPDIR"))
                         .map_err(|error| error.to_string())?;
@@ -94,6 +96,18 @@ impl Container {
         assert!(Command::new("install").args([&source, &path]).status().unwrap().success());
         path
     }
+}
+
+/// The nearest group of cgroup v2 whose children can limit their memory. A group that has processes
+/// cannot enable controllers for its children, so that is not our own group, unless it is the root.
+fn delegating_ancestor(own_group: &str) -> Option<PathBuf> {
+    let directory = PathBuf::from("/sys/fs/cgroup").join(own_group);
+    let ancestor = directory.ancestors().find(|group| {
+        let controllers =
+            fs::read_to_string(group.join("cgroup.subtree_control")).unwrap_or_default();
+        controllers.split_whitespace().any(|name| name == "memory")
+    });
+    ancestor.map(PathBuf::from)
 }
 
 impl Drop for Container {
