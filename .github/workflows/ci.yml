@@ -97,6 +97,28 @@ jobs:
           command=$(grep '^cargo test' README.md)
           bash -c "${command/cargo test/cargo test --no-fail-fast}"
 
+  # The programs of the Linux archives have another C library than those of the other jobs.
+  musl:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+          micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
+      - name: Install Rust and musl
+        run: |
+          rustup toolchain install 1.95 --profile minimal --target x86_64-unknown-linux-musl
+          rustup default 1.95
+          sudo apt-get update && sudo apt-get install --yes --no-install-recommends musl-dev
+      - name: Run the end-to-end tests on static programs
+        run: |
+          git config --global --add safe.directory '*'
+          sudo env "PATH=$RUNNER_TEMP/bin:$PATH" "HOME=$HOME" .ci/run prerequisites musl
+
   dependencies:
     runs-on: ubuntu-24.04
     steps:
