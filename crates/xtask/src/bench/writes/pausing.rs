@@ -216,7 +216,7 @@ impl<'a> Servers<'a> {
             let alone = latency()?;
             let locking = latency_beside(TransactionKind::Locking)?;
             let concurrent = latency_beside(TransactionKind::Concurrent)?;
-            Ok([alone, locking, concurrent, concurrent / alone])
+            Ok([alone, locking, concurrent, alone / concurrent])
         })?;
         Ok(medians.map(two_decimals).to_vec())
     }
