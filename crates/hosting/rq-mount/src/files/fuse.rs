@@ -147,11 +147,17 @@ impl Filesystem for FileServer {
         config.add_capabilities(InitFlags::FUSE_POSIX_LOCKS).map_err(unsupported)
     }
 
-    fn lookup(&self, _: &Request, _: INodeNo, name: &OsStr, reply: ReplyEntry) {
+    fn lookup(&self, request: &Request, _: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let state = lock(&self.0);
         if let Some(mark) = name.to_str().and_then(Mark::from_probe_name) {
             let is_refused = state.settings.refused_marks.contains(&mark);
-            return reply.error(if is_refused { Errno::ECONNREFUSED } else { Errno::EXDEV });
+            if !is_refused {
+                return reply.error(Errno::EXDEV);
+            }
+            // The caller has the mark, but that is invisible if the caller is in another container.
+            if procfs::rehearsal_mark(request.pid()) == Some(mark) {
+                return reply.error(Errno::ECONNREFUSED);
+            }
         }
         let kind = FileKind::ALL.into_iter().find(|kind| name == state.name(*kind).as_str());
         match kind.ok_or(Errno::ENOENT).and_then(|kind| state.attributes(kind.inode())) {
