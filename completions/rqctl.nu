@@ -2928,6 +2928,8 @@ module completions {
     --fk                      # Enforce foreign keys, as rqd -fk does [default: as in the cluster]
     --extensions-path: path   # SQLite extensions for the copy, as for rqd -extensions-path
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]
+    --offline                 # Let the command connect to no TCP port but the copy's, and refuse a command that cannot be confined
+    --unconfined              # Do not keep the command from the ports and mounts of the real cluster
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
