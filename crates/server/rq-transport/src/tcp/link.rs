@@ -203,7 +203,7 @@ impl Link {
             }
             match dial::dial(shared, &self.to, self.lane).await {
                 Err(error) => {
-                    self.failed(&PeerFailure::new(error.to_string(), error.kinds()).at(&self.to))
+                    self.failed(&PeerFailure::new(error.to_string(), error.kinds()).at(&self.to));
                 }
                 Ok((stream, address)) => {
                     self.connected(shared);
