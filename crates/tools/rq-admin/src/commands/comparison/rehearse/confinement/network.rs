@@ -17,6 +17,11 @@ const WEB_PORTS: [u16; 2] = [80, 443];
 /// Programs that gain privileges, which Landlock forbids.
 const PRIVILEGED_PROGRAMS: [&str; 6] = ["sudo", "su", "doas", "pkexec", "podman", "snap"];
 
+/// Programs whose arguments are another command.
+const LAUNCHERS: [&str; 7] = ["env", "flock", "nice", "nohup", "time", "timeout", "xargs"];
+
+const SHELLS: [&str; 4] = ["sh", "bash", "dash", "zsh"];
+
 /// Programs that have a server start the real command, which then inherits no restriction.
 const REMOTE_PROGRAMS: [&str; 6] =
     ["docker", "docker-compose", "kubectl", "ssh", "systemd-run", "run0"];
@@ -35,7 +40,7 @@ pub(super) fn confine(
             .gaps
             .push(format!("whatever {program} starts can reach the real cluster and its mounts"));
     }
-    let mut privileged = names.iter().copied().find(|name| PRIVILEGED_PROGRAMS.contains(name));
+    let mut privileged = privileged_program(&names);
     if !is_administrator && names.contains(&"rqctl") && names.contains(&"mount") {
         privileged = privileged.or(Some("fusermount3"));
     }
@@ -87,11 +92,30 @@ fn program_names(words: &[String]) -> Vec<&str> {
             |letter: char| is_script && (letter.is_whitespace() || ";&|(".contains(letter));
         for part in word.split(is_separator) {
             let name = part.rsplit('/').next().unwrap_or(part);
-            has_shell |= ["sh", "bash", "dash", "zsh"].contains(&name);
+            has_shell |= SHELLS.contains(&name);
             names.push(name);
         }
     }
     names
+}
+
+/// Finds a program that gains privileges. A tool's argument, such as an application or environment
+/// named `snap` or `podman`, must not turn the confinement off.
+fn privileged_program<'a>(names: &[&'a str]) -> Option<&'a str> {
+    let mut is_launched = false;
+    let mut previous = "--";
+    for name in names.iter().copied() {
+        let starts_command = previous == "--";
+        let is_option_value = !starts_command && previous.starts_with("--") && !previous.contains('=');
+        let may_be_program = starts_command || (is_launched && !is_option_value);
+        if name == "sudo" || (may_be_program && PRIVILEGED_PROGRAMS.contains(&name)) {
+            return Some(name);
+        }
+        let starts_script = SHELLS.contains(&previous) && name.starts_with('-');
+        is_launched |= starts_script || (starts_command && LAUNCHERS.contains(&name));
+        previous = name;
+    }
+    None
 }
 
 fn cluster_ports(setup: &ClusterSetup) -> BTreeSet<u16> {
@@ -117,6 +141,24 @@ fn allow_only(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_argument_of_a_tool_is_no_privileged_program() {
+        for (line, expected) in [
+            ("python manage.py migrate snap", None),
+            ("sh migrate.sh podman", None),
+            ("goose -dir migrations/su up", None),
+            ("env A=1 knex migrate:latest --env podman", None),
+            ("/usr/bin/podman run tool", Some("podman")),
+            ("timeout 60 doas tool", Some("doas")),
+            ("dotenv -- snap run tool", Some("snap")),
+            ("sh -ec true;su app", Some("su")),
+            ("uv run sudo tool", Some("sudo")),
+        ] {
+            let words: Vec<_> = line.split(' ').map(str::to_owned).collect();
+            assert_eq!(privileged_program(&program_names(&words)), expected, "{line}");
+        }
+    }
 
     #[test]
     fn a_cluster_on_a_web_port_is_a_gap_unless_the_command_is_offline() {
