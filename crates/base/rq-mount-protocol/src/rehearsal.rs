@@ -10,6 +10,10 @@ use std::io::ErrorKind;
 /// point belongs to the real mount.
 pub const CACHE_VARIABLE: &str = "RQ_REHEARSAL_CACHE";
 
+/// The variable with the path of a file that a mount of the copy creates when an application opens
+/// the database. The copy's node does not see the reads on a mount.
+pub const OPEN_MARKER_VARIABLE: &str = "RQ_REHEARSAL_OPEN_MARKER";
+
 /// The error for [`Mark::probe_name`] from a mount that refuses the marked processes.
 pub const PROBE_REFUSED: ErrorKind = ErrorKind::ConnectionRefused;
 /// The error for [`Mark::probe_name`] from a mount of another cluster.

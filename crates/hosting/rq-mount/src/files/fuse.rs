@@ -2,7 +2,7 @@
 
 use std::{
     ffi::OsStr,
-    io,
+    fs, io,
     os::unix::fs::FileExt as _,
     time::{Duration, SystemTime},
 };
@@ -264,6 +264,14 @@ impl Filesystem for FileServer {
         // The agent opens files on its main thread.
         let is_agent = state.agent.as_ref().is_some_and(|(agent, _)| *agent == request.pid());
         let Some(file) = FileKind::of(ino) else { return reply.error(Errno::EISDIR) };
+        if file == FileKind::Database
+            && !is_agent
+            && let Some(marker) = state.settings.open_marker.take()
+            && let Err(error) = fs::write(&marker, "")
+        {
+            let message = format!("cannot create {}: {error}", marker.display());
+            state.report(Report::warning("rehearsal", message));
+        }
         let access = match flags.acc_mode() {
             OpenAccMode::O_RDONLY => Access::Read,
             OpenAccMode::O_WRONLY => Access::Write,

@@ -5,7 +5,7 @@ use std::{
     fs::File,
     io,
     os::unix::{fs::FileExt as _, net::UnixStream},
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Arc, Condvar},
 };
 
@@ -40,6 +40,8 @@ pub(crate) struct FileSettings {
     pub(crate) is_exclusive: bool,
     /// The marks of the rehearsals for which this is the real database.
     pub(crate) refused_marks: Vec<Mark>,
+    /// In a rehearsal, the file to create when an application first opens the database.
+    pub(crate) open_marker: Option<PathBuf>,
 }
 
 /// Everything that the file server has.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use nix::unistd::{Gid, Uid};
-use rq_mount_protocol::rehearsal::{CACHE_VARIABLE, Mark};
+use rq_mount_protocol::rehearsal::{CACHE_VARIABLE, Mark, OPEN_MARKER_VARIABLE};
 use rq_supervisor::{
     Error, address,
     checks::{cache_path, check_fuse, check_lease, check_program, resolve, usage},
@@ -108,6 +108,7 @@ fn file_settings(options: &Options) -> Result<FileSettings, Error> {
         stale_reads: options.stale_reads,
         is_exclusive: options.exclusive.is_some(),
         refused_marks: Vec::new(),
+        open_marker: env::var_os(OPEN_MARKER_VARIABLE).map(PathBuf::from),
     })
 }
 

@@ -3,7 +3,7 @@
 use std::{
     fs::File,
     io::{self, IsTerminal as _},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Stdio,
 };
 
@@ -125,6 +125,7 @@ impl Migration {
         context: &Context,
         node: &TemporaryNode,
         setup: &ClusterSetup,
+        open_marker: Option<&Path>,
     ) -> Result<(), Failure> {
         match self {
             Self::Scripts(inputs) => {
@@ -136,7 +137,7 @@ impl Migration {
                 Ok(())
             }
             Self::Tool(words) => {
-                let running = migration_tool::run(context, &words, Stdio::inherit(), node, setup);
+                let running = migration_tool::run(context, &words, Stdio::inherit(), node, setup, open_marker);
                 unless_stopped(running, INTERRUPTED).await
             }
             Self::Shell(program, script) => {
@@ -157,7 +158,7 @@ impl Migration {
                 };
                 let words = [program.display().to_string()];
                 tokio::select! {
-                    result = migration_tool::run(context, &words, input, node, setup) => result,
+                    result = migration_tool::run(context, &words, input, node, setup, None) => result,
                     failure = terminated => Err(failure),
                 }
             }

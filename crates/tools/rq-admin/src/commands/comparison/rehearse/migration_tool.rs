@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rq_mount_protocol::rehearsal::CACHE_VARIABLE;
+use rq_mount_protocol::rehearsal::{CACHE_VARIABLE, OPEN_MARKER_VARIABLE};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Format,
@@ -106,13 +106,14 @@ fn refusal(place: &str, address: &str, remedy: &str) -> Failure {
     Failure::new(Exit::Refused, message)
 }
 
-/// Runs a command line until it exits.
+/// Runs a command line until it exits. A mount of the copy creates `open_marker` if it is used.
 pub(super) async fn run(
     context: &Context,
     words: &[String],
     input: Stdio,
     node: &TemporaryNode,
     setup: &ClusterSetup,
+    open_marker: Option<&Path>,
 ) -> Result<(), Failure> {
     let (user, password) = (&node.credentials.user, &node.credentials.password);
     let host = &node.address;
@@ -140,6 +141,7 @@ pub(super) async fn run(
         ("RQ_PASSWORD", password),
     ]);
     command.env(CACHE_VARIABLE, configuration.path().join("mount"));
+    command.envs(open_marker.map(|path| (OPEN_MARKER_VARIABLE, path)));
     if context.global.output != Format::Table {
         command.stdout(io::stderr());
     }

@@ -60,7 +60,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     let start_copy =
         || Box::pin(unless_stopped(copy::start(context, &rqd, &setup, &before), INTERRUPTED));
     if let Some(shell) = queries {
-        match Box::pin(shell.run(context, &start_copy().await?, &setup)).await {
+        match Box::pin(shell.run(context, &start_copy().await?, &setup, None)).await {
             Err(failure) if failure.exit != Exit::Sql => return Err(failure),
             // The second run decides whether the script fails.
             _ => {}
@@ -107,7 +107,9 @@ async fn observe(
         None => None,
     };
     let earlier_statements = copy::count_statements(&node.client).await?;
-    let running = Box::pin(migration.run(context, node, setup));
+    let directory = scratch()?;
+    let open_marker = directory.path().join("opened");
+    let running = Box::pin(migration.run(context, node, setup, Some(open_marker.as_path())));
     let (outcome, longest_wait) = copy::with_longest_wait(&node.client, running).await;
     let checking = Box::pin(warn_of_cluster_change(context, watch));
     let outcome = match outcome {
@@ -122,7 +124,7 @@ async fn observe(
         outcome,
         longest_wait,
         cluster_change: unless_stopped(async { Ok(checking.await) }, INTERRUPTED).await?,
-        has_run_statements: copy::count_statements(&node.client).await? != earlier_statements,
+        has_used_copy: open_marker.exists() || copy::count_statements(&node.client).await? != earlier_statements,
         sql_errors: if is_tool { copy::sql_errors(node).await? } else { Vec::new() },
         advice: long_writes::batch_advice(&node.client, longest_wait).await,
     };

@@ -29,7 +29,8 @@ pub(super) struct Observations {
     pub(super) longest_wait: Duration,
     /// How to shorten that wait, or to keep it from aborting the migration.
     pub(super) advice: Vec<String>,
-    pub(super) has_run_statements: bool,
+    /// Whether the migration has run a statement on the copy, or has opened a mount of the copy.
+    pub(super) has_used_copy: bool,
     /// The last errors that the copy has returned to a tool.
     pub(super) sql_errors: Vec<String>,
     pub(super) cluster_change: Option<ClusterChange>,
@@ -108,7 +109,7 @@ impl Rehearsal {
 
     fn has_missed_copy(&self, args: &Rehearse) -> bool {
         !args.command.is_empty()
-            && !self.observed.has_run_statements
+            && !self.observed.has_used_copy
             && self.observed.sql_errors.is_empty()
             && self.difference.is_empty()
     }
