@@ -187,6 +187,30 @@ fn an_undo_is_done_if_its_node_dies_at_the_prompt() {
 }
 
 #[test]
+fn a_restore_is_done_if_its_node_restarts_at_the_prompt() {
+    let (mut node, desk) = (Node::start(), Desk::new());
+    write(&node, SCHEMA);
+    let rqctl = format!("rqctl --host {}", node.http_addr());
+    desk.expect(&format!("{rqctl} backup create old.db"), 0, "old.db");
+    write(&node, "ALTER TABLE users DROP phone");
+    let command = format!(
+        "timeout 120 sh -c 'until [ -s reply ]; do sleep 0.1; done; cat reply' |
+         script -qefc '{rqctl} restore run old.db' screen"
+    );
+    let screen = || fs::read_to_string(desk.path("screen")).unwrap_or_default();
+    thread::scope(|scope| {
+        scope.spawn(|| desk.expect(&command, 0, "old.db"));
+        wait_until("the prompt is shown", || screen().contains(" to continue"));
+        node.kill();
+        node.restart();
+        let prompt = screen();
+        let cluster_id = prompt.rsplit("Type ").next().unwrap().split(' ').next().unwrap();
+        fs::write(desk.path("reply"), format!("{cluster_id}\n")).unwrap();
+    });
+    assert_eq!(node.value("SELECT count(phone) FROM users"), 2);
+}
+
+#[test]
 fn a_short_script_is_recorded_whatever_its_transactions() {
     let Installation { node, desk } = Installation::new();
     write(&node, SCHEMA);

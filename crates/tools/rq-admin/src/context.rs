@@ -163,6 +163,22 @@ impl Context {
         self.print(report)
     }
 
+    /// Like [`Self::agree`], for a command that already has connections to the cluster.
+    pub(crate) async fn agree_connected(
+        &self,
+        change: &str,
+        danger: Option<&Danger>,
+        requests: &[String],
+    ) -> Result<bool, Failure> {
+        let is_agreed = self.agree(change, danger, requests)?;
+        // The prompt blocks the runtime, so a connection that a node has closed meanwhile is still
+        // in the pool. The runtime polls the sockets in one turn, and runs their tasks in the next.
+        for _ in 0..2 {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        Ok(is_agreed)
+    }
+
     /// Asks for confirmation if the change needs it. With `--dry-run`, prints the change and its requests and returns
     /// `false`.
     ///

@@ -116,7 +116,10 @@ async fn cancel(
     if kind == "write" {
         change += ", and any writes that share its log entry";
     }
-    if !context.agree(&change, Some(&Danger::Moderate), &[format!("DELETE {}", query.path)])? {
+    if !context
+        .agree_connected(&change, Some(&Danger::Moderate), &[format!("DELETE {}", query.path)])
+        .await?
+    {
         return Ok(());
     }
     delete(&query.member, &query.path).await?;

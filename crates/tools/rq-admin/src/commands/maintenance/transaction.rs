@@ -116,7 +116,7 @@ async fn abort(context: &Context, listings: &[Listing], id: u64) -> Result<(), F
     let user = open.user.map(|user| format!(" of user {user:?}")).unwrap_or_default();
     let change = format!("This rolls back transaction {name}{user}, open for {:.1} s", open.age);
     let request = format!("DELETE {}/{name}", paths::TRANSACTIONS);
-    if !context.agree(&change, Some(&Danger::Moderate), &[request])? {
+    if !context.agree_connected(&change, Some(&Danger::Moderate), &[request]).await? {
         return Ok(());
     }
     // Either node suffices: its own, or the leader if that lists it.

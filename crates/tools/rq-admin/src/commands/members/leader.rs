@@ -70,7 +70,7 @@ pub async fn run(context: &Context, command: &cli::Leader) -> Result<(), Failure
     let to = target.map_or_else(|| "another node".to_owned(), |name| format!("node {name}"));
     let change =
         format!("This transfers leadership from node {leader} to {to}; writes pause briefly");
-    if !context.agree(&change, Some(&Danger::Moderate), &[request(target)])? {
+    if !context.agree_connected(&change, Some(&Danger::Moderate), &[request(target)]).await? {
         return Ok(());
     }
     let began = Instant::now();

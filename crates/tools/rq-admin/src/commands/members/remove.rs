@@ -66,11 +66,14 @@ pub(super) async fn remove(
     let mut requests = leader::requests_to_leave(member);
     let action = if force { MemberAction::ForceRemove } else { MemberAction::Remove };
     requests.push(rated.describe(name, action));
-    if !context.agree(
-        &format!("This {change}"),
-        Some(&danger_of_losing(cluster, name)),
-        &requests,
-    )? {
+    if !context
+        .agree_connected(
+            &format!("This {change}"),
+            Some(&danger_of_losing(cluster, name)),
+            &requests,
+        )
+        .await?
+    {
         return Ok(Attempt::Done(()));
     }
     if let outdated @ Attempt::Outdated(_) = rated.submit(context, client, name, action).await? {

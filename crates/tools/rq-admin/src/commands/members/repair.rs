@@ -21,11 +21,14 @@ pub async fn skip(context: &Context, index: u64) -> Result<(), Failure> {
         "This makes all nodes skip entry {index}: its writes are lost, even if they were acknowledged"
     );
     let name = index.to_string();
-    if !context.agree(
-        &change,
-        Some(&Danger::Severe(name.clone())),
-        &[format!("POST {}", paths::SKIP)],
-    )? {
+    if !context
+        .agree_connected(
+            &change,
+            Some(&Danger::Severe(name.clone())),
+            &[format!("POST {}", paths::SKIP)],
+        )
+        .await?
+    {
         return Ok(());
     }
     on_stopped_node(&client, RecoverCommand::Skip(index), async |node| {
@@ -44,7 +47,7 @@ pub async fn apply(context: &Context, index: u64) -> Result<(), Failure> {
     );
     let name = index.to_string();
     let requests = [format!("POST {}", paths::APPLY)];
-    if !context.agree(&change, Some(&Danger::Severe(name.clone())), &requests)? {
+    if !context.agree_connected(&change, Some(&Danger::Severe(name.clone())), &requests).await? {
         return Ok(());
     }
     on_stopped_node(&client, RecoverCommand::Apply(index), async |node| {
@@ -93,11 +96,14 @@ pub async fn repair(context: &Context, from: &str) -> Result<(), Failure> {
         "This replaces the database of every other member with that of node {source}. Data that only they hold is \
          lost, unless you first run: rqctl backup create --node NODE FILE"
     );
-    if !context.agree(
-        &change,
-        Some(&Danger::Severe(source.clone())),
-        &[format!("POST {}", paths::REPAIR)],
-    )? {
+    if !context
+        .agree_connected(
+            &change,
+            Some(&Danger::Severe(source.clone())),
+            &[format!("POST {}", paths::REPAIR)],
+        )
+        .await?
+    {
         return Ok(());
     }
     let mut repaired = Vec::new();

@@ -72,7 +72,7 @@ pub(super) async fn run(
     let nodes = counted(pending.len(), "node");
     let change = format!("This restarts {nodes}, one at a time: {}", ids(&pending).join(", "));
     let commands: Vec<_> = pending.iter().map(|step| command_line(&step.command)).collect();
-    if !context.agree(&change, Some(&Danger::Moderate), &commands)? {
+    if !context.agree_connected(&change, Some(&Danger::Moderate), &commands).await? {
         return Ok(());
     }
     let baseline = match baseline {

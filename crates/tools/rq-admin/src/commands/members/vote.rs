@@ -50,11 +50,14 @@ pub(super) async fn promote(
     after.voters += 1;
     after.reachable += 1;
     let change = format!("This makes node {name} a voter; {}", before.change_to(after));
-    if !context.agree(
-        &change,
-        Some(&Danger::Moderate),
-        &[rated.describe(name, MemberAction::Promote)],
-    )? {
+    if !context
+        .agree_connected(
+            &change,
+            Some(&Danger::Moderate),
+            &[rated.describe(name, MemberAction::Promote)],
+        )
+        .await?
+    {
         return Ok(Attempt::Done(()));
     }
     set(context, client, rated, name, true).await
@@ -84,11 +87,14 @@ pub(super) async fn demote(
     }
     let mut requests = leader::requests_to_leave(member);
     requests.push(rated.describe(name, MemberAction::Demote));
-    if !context.agree(
-        &format!("This {change}"),
-        Some(&danger_of_losing(cluster, name)),
-        &requests,
-    )? {
+    if !context
+        .agree_connected(
+            &format!("This {change}"),
+            Some(&danger_of_losing(cluster, name)),
+            &requests,
+        )
+        .await?
+    {
         return Ok(Attempt::Done(()));
     }
     // Do not transfer leadership for a change that cannot follow.

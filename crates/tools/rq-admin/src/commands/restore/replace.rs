@@ -179,7 +179,7 @@ async fn replace(
         (change, Some(undo_plan.confirmation(context, identity.danger(&leader.node.id))?))
     };
     let path = if options.boots { paths::BOOT } else { paths::LOAD };
-    if !context.agree(&change, danger.as_ref(), &undo_plan.requests(path))? {
+    if !context.agree_connected(&change, danger.as_ref(), &undo_plan.requests(path)).await? {
         return Ok(());
     }
     let name = source.name();
@@ -343,7 +343,7 @@ async fn run_script(
             "\nThis dry run has run none of the statements. To try them on a copy: {rehearsal}"
         );
     }
-    if !context.agree(&change, danger, &[format!("POST {}", paths::LOAD)])? {
+    if !context.agree_connected(&change, danger, &[format!("POST {}", paths::LOAD)]).await? {
         return Ok(());
     }
     let rest = "the cluster may still run the script: wait, and check the result before you retry";

@@ -152,7 +152,7 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     };
     let change =
         format!("This restores {summary} from {source} into {}. {effect}", identity.described());
-    if !context.agree(&change, danger.as_ref(), &undo_plan.requests(paths::LOAD))? {
+    if !context.agree_connected(&change, danger.as_ref(), &undo_plan.requests(paths::LOAD)).await? {
         return Ok(());
     }
     let replaced: Vec<_> = replaced.iter().map(String::as_str).collect();

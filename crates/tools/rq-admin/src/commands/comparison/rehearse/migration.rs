@@ -137,7 +137,14 @@ impl Migration {
                 Ok(())
             }
             Self::Tool(words) => {
-                let running = migration_tool::run(context, &words, Stdio::inherit(), node, setup, open_marker);
+                let running = migration_tool::run(
+                    context,
+                    &words,
+                    Stdio::inherit(),
+                    node,
+                    setup,
+                    open_marker,
+                );
                 unless_stopped(running, INTERRUPTED).await
             }
             Self::Shell(program, script) => {

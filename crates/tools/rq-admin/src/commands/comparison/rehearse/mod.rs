@@ -124,7 +124,8 @@ async fn observe(
         outcome,
         longest_wait,
         cluster_change: unless_stopped(async { Ok(checking.await) }, INTERRUPTED).await?,
-        has_used_copy: open_marker.exists() || copy::count_statements(&node.client).await? != earlier_statements,
+        has_used_copy: open_marker.exists()
+            || copy::count_statements(&node.client).await? != earlier_statements,
         sql_errors: if is_tool { copy::sql_errors(node).await? } else { Vec::new() },
         advice: long_writes::batch_advice(&node.client, longest_wait).await,
     };

@@ -106,7 +106,8 @@ fn privileged_program<'a>(names: &[&'a str]) -> Option<&'a str> {
     let mut previous = "--";
     for name in names.iter().copied() {
         let starts_command = previous == "--";
-        let is_option_value = !starts_command && previous.starts_with("--") && !previous.contains('=');
+        let is_option_value =
+            !starts_command && previous.starts_with("--") && !previous.contains('=');
         let may_be_program = starts_command || (is_launched && !is_option_value);
         if name == "sudo" || (may_be_program && PRIVILEGED_PROGRAMS.contains(&name)) {
             return Some(name);
