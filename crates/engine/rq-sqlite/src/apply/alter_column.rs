@@ -84,6 +84,7 @@ fn check_foreign_keys<Runner: StatementRunner>(
             quote_text(&id)
         );
         if has_rows(runner, &violations)? {
+            require_parent_table(runner.connection(), &parent)?;
             let message = format!(
                 "FOREIGN KEY constraint failed: {child} refers to a missing row of {parent}"
             );
@@ -91,6 +92,19 @@ fn check_foreign_keys<Runner: StatementRunner>(
         }
     }
     Ok(())
+}
+
+/// Fails if a foreign key names a missing table. The definition is then at fault, and not the rows.
+fn require_parent_table(connection: &Connection, parent: &str) -> Result<(), SqliteError> {
+    let query = format!(
+        "SELECT 1 FROM main.sqlite_schema WHERE type = 'table' AND name = {} COLLATE NOCASE",
+        quote_text(parent)
+    );
+    if exists(connection, &query)? {
+        return Ok(());
+    }
+    let message = format!("no such table: {parent}");
+    Err(SqliteError { code: ffi::SQLITE_ERROR, message })
 }
 
 /// Rebuilds the full-text indexes that read the column, if the text of a value has changed.
