@@ -32,10 +32,16 @@ impl KeptTable {
                 continue;
             };
             for (label, [before, after]) in self.changed_clauses(old, new) {
+                // An added clause is shown within the whole definitions of both columns.
+                let replacement = if before.is_some() {
+                    after.map(|text| format!("{} {text}", new.name))
+                } else {
+                    Some(new.sql.clone())
+                };
                 let definition =
                     before.map_or_else(|| old.sql.clone(), |text| format!("{} {text}", old.name));
                 lost.push(LostObject {
-                    replacement: after.map(|text| single_line(&format!("{} {text}", new.name))),
+                    replacement: replacement.as_deref().map(single_line),
                     ..self.loss(
                         SchemaPart::Clause(label),
                         columns.clone(),

@@ -173,7 +173,10 @@ fn describe_object(object: &LostObject) -> Option<String> {
     match object.part {
         SchemaPart::Object(ObjectKind::Table) | SchemaPart::Column => None,
         SchemaPart::Object(kind) => Some(format!("{old}{kind} {}", object.name.as_ref()?)),
-        SchemaPart::Clause(_) => Some(format!("{old}{} of {}", object.definition, object.table)),
+        SchemaPart::Clause(_) if object.replacement.is_some() => {
+            Some(format!("the old definition ({}) in {}", object.definition, object.table))
+        }
+        SchemaPart::Clause(_) => Some(format!("{} of {}", object.definition, object.table)),
     }
 }
 

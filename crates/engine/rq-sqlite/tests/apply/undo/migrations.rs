@@ -292,9 +292,9 @@ fn the_statements_of_a_rebuild_are_undone_only_together() {
         "2 values of users.zip",
         "2 rows of posts",
         r#"CHECK ("users".name <> "nobody") of users"#,
-        "the old name TEXT of users",
+        "the old definition (name TEXT) in users",
         "name NOT NULL of users",
-        "the old zip INT of users",
+        "the old definition (zip INT) in users",
         "AUTOINCREMENT of users",
         "trigger greet",
     ];
