@@ -26,6 +26,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "small_memory::a_cluster", need, run: a_cluster },
         Suite { name: "small_memory::a_larger_leader", need, run: a_larger_leader },
         Suite { name: "small_memory::large_undos", need, run: large_undos },
+        Suite { name: "small_memory::rehearsed_undos", need, run: rehearsed_undos },
         Suite { name: "small_memory::large_schemas", need, run: large_schemas },
         Suite { name: "small_memory::indirect_schema_changes", need, run: indirect_schema_changes },
         Suite { name: "small_memory::relayed_requests", need, run: relayed_requests },
@@ -427,4 +428,23 @@ fn large_undos() {
         }
     }
     assert_eq!(node.value("SELECT count(body) FROM t"), 1_000_000);
+}
+
+/// A rehearsal on a larger machine promises no undo for which the leader lacks the memory.
+fn rehearsed_undos() {
+    let container = Container::create().unwrap();
+    let node = container.node().start();
+    let table = "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT, body);
+         WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000)
+         INSERT INTO t SELECT i, i, zeroblob(100000) FROM n";
+    assert_eq!(node.post("/db/execute", json!([table]).to_string()).status, 200);
+    let script = container.place.path().join("migration.sql");
+    fs::write(&script, "ALTER TABLE t ALTER name TO name TEXT DEFAULT 'none'").unwrap();
+
+    let mut rehearse = Command::new(binaries::rqctl());
+    rehearse.arg(format!("--host={}", node.http_addr())).arg("rehearse").arg(script);
+    rehearse.arg("--rqd").arg(binaries::rqd()).env("TMPDIR", container.place.path());
+    let output = rehearse.output().unwrap();
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(report.contains("Undo could not") && report.contains("too large"), "{output:?}");
 }

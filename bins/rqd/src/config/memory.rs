@@ -1,12 +1,21 @@
 //! Finds out how much memory this process may use: that of the machine, or its container's limit.
 
-use std::{fs, path::Path, process::Command};
+use std::{env, fs, path::Path, process::Command};
 
 /// Limits from this value up mean "unlimited", which cgroups v1 reports as a number near the maximum.
 const UNLIMITED: u64 = 1 << 60;
 
 /// Returns the memory available to this process, in bytes; `None` if the system does not report it.
+///
+/// `rqctl rehearse` lowers the amount with `RQ_LEADER_MEMORY_BYTES`, so that its temporary node
+/// refuses what the real leader would. Unlike a flag, the variable is ignored by an older `rqd`.
 pub(crate) fn available() -> Option<u64> {
+    let leader_memory = env::var("RQ_LEADER_MEMORY_BYTES").ok().and_then(|text| parse_limit(&text));
+    system_limit().into_iter().chain(leader_memory).min()
+}
+
+/// The lowest of the machine's memory and the limits of this process's control groups.
+fn system_limit() -> Option<u64> {
     if cfg!(target_os = "macos") {
         let output = Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]).output().ok()?;
         return String::from_utf8_lossy(&output.stdout).trim().parse().ok();

@@ -36,6 +36,7 @@ pub(super) fn describe(config: &Config, node: &Node) -> Value {
             "restore-from": archive.restore.is_some(),
             "stay-compatible": config.compatible_with.map(|release| release.to_string()),
             "limits": migration_limits(&config.limits),
+            "memory-bytes": config.limits.memory,
         },
         "recovered_from": rq_node::recovery_bases(&config.data_directory, &node.cluster_id().unwrap_or_default()),
     })

@@ -58,7 +58,16 @@ impl TemporaryNode {
     /// # Errors
     /// `rqd` cannot be run, or exits immediately.
     pub(crate) async fn start(rqd: &Path, flags: &[&str]) -> Result<Self, Failure> {
-        Self::start_with(rqd, None, flags).await
+        Self::start_with(rqd, None, flags, None).await
+    }
+
+    /// Starts a node with additional flags whose limits assume at most `memory_bytes` of memory.
+    pub(crate) async fn start_with_memory(
+        rqd: &Path,
+        flags: &[&str],
+        memory_bytes: Option<u64>,
+    ) -> Result<Self, Failure> {
+        Self::start_with(rqd, None, flags, memory_bytes).await
     }
 
     /// Starts a node with additional flags that allows anonymous reads at `address`.
@@ -67,10 +76,15 @@ impl TemporaryNode {
         address: &str,
         flags: &[&str],
     ) -> Result<Self, Failure> {
-        Self::start_with(rqd, Some(address), &[flags, &["-log-level", "warn"]].concat()).await
+        Self::start_with(rqd, Some(address), &[flags, &["-log-level", "warn"]].concat(), None).await
     }
 
-    async fn start_with(rqd: &Path, public: Option<&str>, flags: &[&str]) -> Result<Self, Failure> {
+    async fn start_with(
+        rqd: &Path,
+        public: Option<&str>,
+        flags: &[&str],
+        memory_bytes: Option<u64>,
+    ) -> Result<Self, Failure> {
         let failed = |error: io::Error| {
             Failure::new(Exit::Failed, format!("cannot start a temporary node: {error}"))
         };
@@ -98,6 +112,9 @@ impl TemporaryNode {
         command.args(["-http-addr", &http, "-raft-addr", &raft]).args(flags);
         command.arg("-auth").arg(users).arg("-cluster-secret-file").arg(secret);
         command.arg(folder.path().join("data"));
+        if let Some(bytes) = memory_bytes {
+            command.env("RQ_LEADER_MEMORY_BYTES", bytes.to_string());
+        }
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         // Use a new process group, so that Ctrl-C reaches only this process, which then stops the node.
         let mut supervisor = command.process_group(0).spawn().map_err(failed)?;

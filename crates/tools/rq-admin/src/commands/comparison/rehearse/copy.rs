@@ -47,7 +47,7 @@ pub(super) async fn start(
     }
     let mut flags = vec!["-log-level=debug", "-log-format=json"];
     flags.extend(setup.flags.iter().map(String::as_str));
-    let node = TemporaryNode::start(rqd, &flags).await?;
+    let node = TemporaryNode::start_with_memory(rqd, &flags, setup.memory_bytes).await?;
     load_into(context, &node.client, input).await.map(|()| node)
 }
 

@@ -42,6 +42,8 @@ impl Reach {
 pub(super) struct ClusterSetup {
     /// The flags of `rqd` that decide what a migration does.
     pub(super) flags: Vec<String>,
+    /// The leader's memory, which limits the size of an undo. Nodes report it since 0.8.0.
+    pub(super) memory_bytes: Option<u64>,
     /// The addresses of the cluster, as `HOST:PORT`.
     pub(super) addresses: Vec<String>,
     /// The addresses that the members listen on, which may have other ports than they advertise.
@@ -82,6 +84,7 @@ impl ClusterSetup {
             "-fk={}",
             args.fk || status["store"]["db_conf"]["fk_constraints"] == true
         ));
+        setup.memory_bytes = status["setup"]["memory-bytes"].as_u64();
         let limits = status["setup"]["limits"].as_object();
         if limits.is_none() {
             warn(
