@@ -74,6 +74,10 @@ pub trait BlockingStore: fmt::Display + Send + Sync {
 
     /// Runs [`BlobStore::check`] below `prefix`. A local directory is not checked.
     fn check(&self, prefix: &str) -> Vec<(Operation, Support)>;
+
+    /// Checks that this process may write below `prefix` of a local directory. Writes nothing, and
+    /// succeeds for any other store.
+    fn check_local_permission(&self, prefix: &str) -> Result<(), Error>;
 }
 
 impl BlobStore {
@@ -162,6 +166,12 @@ impl BlockingStore for Blocking {
     fn check(&self, prefix: &str) -> Vec<(Operation, Support)> {
         let store = self.0.child(prefix).ok().filter(|store| store.provider().is_some());
         store.map(|store| block_on(store.check())).unwrap_or_default()
+    }
+
+    fn check_local_permission(&self, prefix: &str) -> Result<(), Error> {
+        let directory = self.0.blob(prefix)?;
+        let Some(path) = directory.local_path() else { return Ok(()) };
+        local::check_writable(path).map_err(Error::file(path))
     }
 }
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{Access, Mode, OFlags};
 
 use crate::{
     AtomicFile, BlobInfo, Error, TemporaryName,
@@ -44,6 +44,17 @@ pub(crate) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         result => result.map(Some),
     }
+}
+
+/// Checks that this process may create files in a directory, or may create that directory.
+pub(crate) fn check_writable(directory: &Path) -> io::Result<()> {
+    for ancestor in std::path::absolute(directory)?.ancestors() {
+        let access = rustix::fs::access(ancestor, Access::WRITE_OK | Access::EXEC_OK);
+        if optional(access.map_err(io::Error::from))?.is_some() {
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// Describes the file at `path`, following symbolic links; `None` if it is not a regular file.
@@ -144,4 +155,30 @@ pub fn create_parents(path: &Path) -> io::Result<()> {
         keep_directory_owner(&rustix::fs::open(created, flags, Mode::empty())?.into(), created);
         sync_directory_of(created)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+    use crate::{BlobStore, BlockingStore as _};
+
+    #[test]
+    fn the_permission_to_write_is_checked_without_writing() {
+        let directory = tempfile::tempdir().unwrap();
+        let archive = directory.path().join("archive");
+        let store = BlobStore::directory(&archive).into_blocking();
+        store.check_local_permission("rq").unwrap();
+        assert!(!archive.exists());
+
+        fs::write(&archive, "not a directory").unwrap();
+        store.check_local_permission("rq").unwrap_err();
+        fs::remove_file(&archive).unwrap();
+
+        // The mode does not restrict root, so a real write gives the expected result.
+        fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o500)).unwrap();
+        let is_permitted = store.check_local_permission("rq").is_ok();
+        assert_eq!(is_permitted, fs::create_dir(&archive).is_ok());
+    }
 }

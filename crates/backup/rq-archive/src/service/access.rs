@@ -4,6 +4,7 @@
 use rq_sync::lock;
 
 use super::{BACKOFF, ServiceState};
+use crate::Error;
 
 /// Runs until the store has accepted this process, or the service stops.
 pub(super) fn run(shared: &ServiceState) {
@@ -12,7 +13,7 @@ pub(super) fn run(shared: &ServiceState) {
     while !lock(&shared.status).writing {
         let mut delay = BACKOFF.0;
         if database.leadership().is_none() && !database.is_alone() && database.is_ready() {
-            let Err(error) = shared.check_store().and_then(|()| shared.archive.head()) else {
+            let Err(error) = check(shared) else {
                 break;
             };
             if lock(&shared.status).access_error.replace(error.to_string()).is_none() {
@@ -27,4 +28,11 @@ pub(super) fn run(shared: &ServiceState) {
     let mut status = lock(&shared.status);
     status.access_verified = Some(true);
     status.access_error = None;
+}
+
+fn check(shared: &ServiceState) -> Result<(), Error> {
+    shared.archive.store.check_local_permission("rq")?;
+    shared.check_store()?;
+    shared.archive.head()?;
+    Ok(())
 }

@@ -122,6 +122,10 @@ impl BlockingStore for FaultyStore {
     fn check(&self, _: &str) -> Vec<(Operation, Support)> {
         Vec::new()
     }
+
+    fn check_local_permission(&self, prefix: &str) -> Result<(), Error> {
+        self.inner.check_local_permission(prefix)
+    }
 }
 
 impl fmt::Display for FaultyStore {
