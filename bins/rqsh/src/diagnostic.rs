@@ -6,6 +6,7 @@ use rq_api::error::Code;
 use rq_client::Error;
 use rq_sql::{
     classify::first_keyword,
+    schema::AlterColumn,
     token::{Token, tokens},
 };
 use rq_terminal::failure::{Exit, Failure};
@@ -79,6 +80,10 @@ pub(crate) fn explain(
         explained.push_str(
             "\nThese are typographic quotes; SQL needs ' for a string and \" for an identifier",
         );
+    } else if near(message).is_some_and(|token| token.eq_ignore_ascii_case("to"))
+        && AlterColumn::parse(text).is_some()
+    {
+        explained.push_str("\nThis needs rq 0.8.0 on every member, without -stay-compatible");
     } else if let Some(hint) = dialect_hint(text, message) {
         // A similar name would be a worse suggestion.
         return format!("{explained}\n{hint}");
@@ -370,5 +375,18 @@ mod tests {
         }
         let long = format!("SELECT {}oops", "1, ".repeat(500));
         assert!(explain(&long, "no such column: oops", &[]).lines().all(|line| line.len() < 120));
+    }
+
+    #[test]
+    fn alter_column_names_the_upgrade_that_it_needs() {
+        for (text, token, needs_upgrade) in [
+            ("ALTER TABLE t ALTER COLUMN a TO a TEXT;", "TO", true),
+            ("ALTER TABLE t ALTER COLUMN a TO a TEXT NOT 1", "1", false),
+            ("SELECT TO", "TO", false),
+        ] {
+            let message = format!("near \"{token}\": syntax error");
+            let explained = super::explain(text, 1, &message, None, &[]);
+            assert_eq!(explained.contains("-stay-compatible"), needs_upgrade, "{explained}");
+        }
     }
 }
