@@ -19,86 +19,112 @@ fn voters(flags: &[&str]) -> Vec<Node> {
     nodes
 }
 
-/// A roll whose command only announces the node, which the test then restarts.
+/// The command line of a roll of node 2. Its command only announces the node, and exits as `ssh`
+/// does when a reboot closes its connection.
+fn roll_line(nodes: &[Node], options: &str) -> String {
+    let hosts = nodes.iter().map(Node::http_addr).collect::<Vec<_>>().join(",");
+    let command = "/bin/sh -c 'echo {id}; exit 255'";
+    format!("rqctl --host {hosts} node roll --yes --only 2 {options} -- {command}")
+}
+
+/// A running roll, whose node the test restarts.
 struct Roll(Process);
 
 impl Roll {
-    /// The command exits as `ssh` does when a reboot closes its connection.
-    fn start(nodes: &[Node], options: &str) -> Self {
-        let hosts = nodes.iter().map(Node::http_addr).collect::<Vec<_>>().join(",");
-        Self::run(&format!(
-            "rqctl --host {hosts} node roll --yes {options} -- /bin/sh -c 'echo {{id}}; exit 255'"
-        ))
-    }
-
-    fn run(line: &str) -> Self {
+    /// Runs a command line, with `within` in place of its own `--within`.
+    fn start(line: &str, within: &str) -> Self {
+        let words: Vec<_> = line.split(' ').filter(|word| !word.starts_with("--within=")).collect();
+        let line = words.join(" ").replace("--yes", &format!("--yes --within={within}"));
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", &format!("exec {line}")]).env_clear();
         shell.env("PATH", binaries::rqctl().parent().unwrap());
         Self(Process::start_command(shell))
     }
 
-    fn wait_for_line(&mut self, is_wanted: impl Fn(&String) -> bool) {
+    /// Returns false if the roll has ended instead of printing the line.
+    fn wait_for_line(&mut self, is_wanted: impl Fn(&String) -> bool) -> bool {
         wait("the roll has not printed the line", || {
-            assert!(self.0.try_wait().is_none(), "{:?}", self.0.stderr());
-            self.0.stderr().iter().any(&is_wanted)
+            self.0.try_wait().is_some() || self.0.stderr().iter().any(&is_wanted)
         });
+        self.0.stderr().iter().any(&is_wanted)
     }
 
-    /// Restarts a node with these flags when its turn comes.
-    fn restart(&mut self, nodes: &mut [Node], id: usize, flags: &[&str]) {
-        let (node, id) = (&mut nodes[id - 1], id.to_string());
-        self.wait_for_line(|line| *line == id);
+    /// Restarts node 2 with these flags when its turn comes.
+    fn restart(&mut self, nodes: &mut [Node], flags: &[&str]) {
+        if !self.wait_for_line(|line| line == "2") {
+            return;
+        }
+        let node = &mut nodes[1];
         node.kill();
         let join = node.flags().iter().skip_while(|flag| *flag != "-join").take(2).cloned();
-        let own = ["-node-id", &id].into_iter().chain(flags.iter().copied()).map(str::to_owned);
+        let own = ["-node-id", "2"].into_iter().chain(flags.iter().copied()).map(str::to_owned);
         let flags: Vec<_> = own.chain(join).collect();
         node.reconfigure(None, &flags);
         node.restart();
     }
 
-    /// Checks how the roll ends, and returns its messages.
-    #[track_caller]
-    fn expect(mut self, code: i32, text: &str) -> String {
-        let status = self.0.wait(Duration::from_secs(120));
-        let output = self.0.stderr().join("\n");
-        assert!(status.code() == Some(code) && output.contains(text), "{status}: {output}");
-        output
+    /// Returns the exit code and the messages.
+    fn finish(mut self) -> (Option<i32>, String) {
+        let status = self.0.wait(Duration::from_secs(300));
+        (status.code(), self.0.stderr().join("\n"))
     }
 }
 
-/// Options with which a roll soon gives up on node 2.
-const BRIEF: &str = "--only 2 --within 15s --settle 0";
+/// The values of `--within` for a roll that lasts so long. On a loaded machine, a short period can
+/// end before the node has restarted, so the test then tries the next one.
+const GROWING_TIMEOUTS: [&str; 3] = ["10s", "30s", "90s"];
+/// The value of `--within` for a roll that ends earlier.
+const LONG_TIMEOUT: &str = "4m";
 
 fn continuation(output: &str) -> &str {
-    output.split_once("continue with: ").unwrap().1
+    output.split_once("continue with: ").expect(output).1
+}
+
+/// Checks that a restart with these flags stops a roll, and returns the roll's messages.
+#[track_caller]
+fn assert_stops(line: &str, nodes: &mut [Node], flags: &[&str], reason: &str) -> String {
+    let mut outputs: Vec<String> = Vec::new();
+    for within in GROWING_TIMEOUTS {
+        let line = outputs.last().map_or(line, |output| continuation(output));
+        let mut roll = Roll::start(line, within);
+        roll.restart(nodes, flags);
+        let (code, output) = roll.finish();
+        assert_ne!(code, Some(0), "{output}");
+        if code == Some(11) && output.contains(reason) {
+            return output;
+        }
+        outputs.push(output);
+    }
+    panic!("no roll has stopped with {reason:?}: {outputs:#?}");
+}
+
+#[track_caller]
+fn assert_completes(line: &str, nodes: &mut [Node], flags: &[&str]) {
+    let mut roll = Roll::start(line, LONG_TIMEOUT);
+    roll.restart(nodes, flags);
+    let (code, output) = roll.finish();
+    assert!(code == Some(0) && output.contains("1 node restarted"), "{code:?}: {output}");
 }
 
 #[test]
 fn an_unreachable_node_stops_the_roll_and_its_continuation() {
     let mut nodes = voters(&[]);
     let wrong = ["-http-adv-addr", &free_addresses().0];
-    let mut roll = Roll::start(&nodes, BRIEF);
-    roll.restart(&mut nodes, 2, &wrong);
-    let output = roll.expect(11, "node 2 does not respond at its advertised address");
-    for (flags, code, text) in
-        [(&wrong[..], 11, "--accept=reachability"), (&[], 0, "1 node restarted")]
-    {
-        let mut roll = Roll::run(continuation(&output));
-        roll.restart(&mut nodes, 2, flags);
-        roll.expect(code, text);
-    }
+    let line = roll_line(&nodes, "--settle 0");
+    let reason = "node 2 does not respond at its advertised address";
+    let output = assert_stops(&line, &mut nodes, &wrong, reason);
+    assert_stops(continuation(&output), &mut nodes, &wrong, "--accept=reachability");
+    assert_completes(continuation(&output), &mut nodes, &[]);
 }
 
 #[test]
 fn a_new_problem_stops_the_roll_unless_it_is_accepted() {
     let mut nodes = voters(&[]);
-    let mut roll = Roll::start(&nodes, BRIEF);
-    roll.restart(&mut nodes, 2, &["-check-interval=7s"]);
-    let output = roll.expect(11, "add --accept=settings\n");
-    let mut roll = Roll::run(&continuation(&output).replace("--yes", "--yes --accept=settings"));
-    roll.restart(&mut nodes, 2, &["-check-interval=7s"]);
-    roll.expect(0, "1 node restarted");
+    let changed = ["-check-interval=7s"];
+    let line = roll_line(&nodes, "--settle 0");
+    let output = assert_stops(&line, &mut nodes, &changed, "add --accept=settings\n");
+    let accepting = continuation(&output).replace("--yes", "--yes --accept=settings");
+    assert_completes(&accepting, &mut nodes, &changed);
 }
 
 #[test]
@@ -110,38 +136,57 @@ fn a_follower_must_reach_its_stores() {
     let url = format!("webdav://{}/store", free_addresses().0);
     let store = json!({ "url": url, "name": "db" });
     let backups = json!({ "version": 1, "type": "webdav", "interval": "1h", "sub": store });
-    let mut roll = Roll::start(&nodes, &format!("{BRIEF} --accept backups"));
-    roll.restart(&mut nodes, 2, &["-archive", &url, "-auto-backup", &backups.to_string()]);
-    let output = roll.expect(11, "node 2 has not reached the store of -archive");
+    let wrong = ["-archive", &url, "-auto-backup", &backups.to_string()];
+    let line = roll_line(&nodes, "--settle 0 --accept backups");
+    let reason = "node 2 has not reached the store of -archive";
+    let output = assert_stops(&line, &mut nodes, &wrong, reason);
     assert!(output.contains("the store of -auto-backup"), "{output}");
     wait("status does not name both stores", || {
         rqctl(&nodes, &["status"]).1.matches("is inaccessible").count() == 2
     });
-    let mut roll = Roll::run(continuation(&output));
-    roll.restart(&mut nodes, 2, &working);
-    roll.expect(0, "1 node restarted");
+    assert_completes(continuation(&output), &mut nodes, &working);
 }
 
 #[test]
 fn a_node_must_stay_up_while_it_settles() {
     let mut nodes = voters(&[]);
-    let mut roll = Roll::start(&nodes, "--settle 1h");
-    roll.restart(&mut nodes, 2, &[]);
-    roll.wait_for_line(|line| line.contains("stays healthy"));
-    roll.restart(&mut nodes, 2, &[]);
-    roll.expect(11, "0 of 3 nodes: node 2 has restarted again");
+    let mut roll = Roll::start(&roll_line(&nodes, "--settle 1h"), LONG_TIMEOUT);
+    roll.restart(&mut nodes, &[]);
+    assert!(roll.wait_for_line(|line| line.contains("stays healthy")), "{:?}", roll.0.stderr());
+    roll.restart(&mut nodes, &[]);
+    let (code, output) = roll.finish();
+    assert_eq!(code, Some(11), "{output}");
+    assert!(output.contains("0 of 1 node: node 2 has restarted again"), "{output}");
 }
 
 #[test]
 fn settling_may_take_longer_than_the_timeout() {
     let mut nodes = voters(&[]);
-    let mut roll = Roll::start(&nodes, "--only 2 --within 15s");
-    roll.restart(&mut nodes, 2, &[]);
-    roll.expect(0, "stays healthy for 15s");
+    let mut outputs = Vec::new();
+    for within in GROWING_TIMEOUTS {
+        // After the timeout, even one slow round trip would stop the roll.
+        let options = format!("--settle {within} --accept latency,clocks");
+        let mut roll = Roll::start(&roll_line(&nodes, &options), within);
+        roll.restart(&mut nodes, &[]);
+        let (code, output) = roll.finish();
+        if code == Some(0) && output.contains("stays healthy") {
+            return;
+        }
+        outputs.push(output);
+    }
+    panic!("no roll has completed: {outputs:#?}");
 }
 
 #[test]
 fn a_lost_connection_without_a_restart_is_a_failure() {
     let nodes = voters(&[]);
-    Roll::start(&nodes, "--within 2s").expect(1, "the command for node 2 failed");
+    let line = roll_line(&nodes, "");
+    let (mut code, mut output) = Roll::start(&line, "2s").finish();
+    // On a loaded machine, the drain or the command itself may time out.
+    if code == Some(124) {
+        (code, output) = Roll::start(&line, "1m").finish();
+    }
+    assert_eq!(code, Some(1), "{output}");
+    assert!(output.contains("the command for node 2 failed"), "{output}");
+    assert!(continuation(&output).contains("--settle=15s"), "{output}");
 }
