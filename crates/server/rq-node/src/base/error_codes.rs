@@ -2,20 +2,26 @@
 
 use rq_text::peer::PeerFailure;
 
+/// Further codes of one error are ignored.
+const CODES_MAX: usize = 64;
+
 /// A message of its own, so that an empty list differs from the absence of one in older releases.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(crate) struct ErrorCodes {
-    #[prost(string, repeated, tag = "1")]
-    codes: Vec<String>,
+    /// Separated by spaces. A list of empty strings would need far more memory than its encoding.
+    #[prost(string, tag = "1")]
+    codes: String,
 }
 
 impl ErrorCodes {
     pub(crate) fn of(failure: &PeerFailure) -> Self {
-        Self { codes: failure.codes() }
+        Self { codes: failure.codes().join(" ") }
     }
 }
 
 /// Combines a received text with the codes that came with it, if any did.
 pub(crate) fn received(text: String, message: Option<&ErrorCodes>) -> PeerFailure {
-    PeerFailure::received(text, message.map(|message| message.codes.as_slice()))
+    let Some(message) = message else { return PeerFailure::received(text, None) };
+    let codes: Vec<_> = message.codes.split(' ').take(CODES_MAX).map(str::to_owned).collect();
+    PeerFailure::received(text, Some(&codes))
 }

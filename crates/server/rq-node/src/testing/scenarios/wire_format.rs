@@ -1,23 +1,43 @@
 //! Checks that internode messages have the same bytes as in release 0.1.0, which a rolling upgrade relies on.
+//! A response may have further fields, such as the codes of an error, which old releases ignore.
 
-use std::fmt::Write as _;
+use bytes::Bytes;
+
+use crate::base::protobuf::Fields;
 
 /// The sample messages of the fuzzing decoders as 0.1.0 encoded them: a decoder's name and hexadecimal bytes per line.
 const RELEASED: &str = include_str!("wire-0.1.0.txt");
 
 #[test]
 fn messages_are_encoded_and_decoded_as_in_the_released_version() {
-    let mut current = Vec::new();
-    for decoder in crate::fuzzing::decoders() {
+    let decoders = crate::fuzzing::decoders();
+    for decoder in &decoders {
         for sample in (decoder.samples)() {
             assert_eq!((decoder.reencode)(&sample).as_ref(), Ok(&sample), "{}", decoder.name);
-            let mut line = format!("{}: ", decoder.name);
-            sample.iter().try_for_each(|byte| write!(line, "{byte:02x}")).unwrap();
-            current.push(line);
         }
     }
     assert!(RELEASED.lines().count() > 50);
     for line in RELEASED.lines() {
-        assert!(current.iter().any(|sample| sample == line), "no longer encoded this way: {line}");
+        let (name, digits) = line.split_once(": ").unwrap();
+        let byte_at = |start| u8::from_str_radix(&digits[start..start + 2], 16).unwrap();
+        let released: Bytes = (0..digits.len()).step_by(2).map(byte_at).collect();
+        let decoder = decoders.iter().find(|decoder| decoder.name == name).unwrap();
+        let current = (decoder.reencode)(&released).unwrap();
+        assert!((decoder.samples)().contains(&current), "no longer decoded this way: {line}");
+        let is_extended = name.contains("response") && only_adds_fields(&released, &current);
+        assert!(current == released || is_extended, "no longer encoded this way: {line}");
     }
+}
+
+/// Whether `current` has the fields of `released` in the same order, followed only by new ones.
+fn only_adds_fields(released: &[u8], current: &[u8]) -> bool {
+    let parse = |message| Fields::of(message).collect::<Result<Vec<_>, _>>();
+    let (Ok(old_fields), Ok(new_fields)) = (parse(released), parse(current)) else { return false };
+    let Some((kept, added)) = new_fields.split_at_checked(old_fields.len()) else { return false };
+    let are_kept = old_fields.iter().zip(kept).all(|(old, new)| match (old.content, new.content) {
+        _ if old == new => true,
+        (Some(before), Some(after)) => old.number == new.number && only_adds_fields(before, after),
+        _ => false,
+    });
+    are_kept && added.iter().all(|new| old_fields.iter().all(|old| old.number != new.number))
 }
