@@ -111,7 +111,7 @@ fn starts(arguments: &SoakArguments, random_seed: u64) -> Vec<TestRun> {
                 .collect()
         }
         Suite::Sql => vec![optimized(
-            &["-p", "rq-sqlite", "--test", "apply", "fuzz::writers"],
+            &["-p", "rq-sqlite", "--test", "apply", "fuzz::tier2_writers"],
             vec![
                 ("RQ_FUZZ_SEEDS", points.unwrap_or(SQL_SEEDS).to_string()),
                 ("RQ_SEED", first.to_string()),

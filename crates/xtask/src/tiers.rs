@@ -7,12 +7,12 @@ use std::{env, num::NonZero, process::ExitCode, thread};
 
 use crate::{cli::TierArguments, failure::Failure, output, test_run::TestRun};
 
-/// Selects the randomized tests that the first tier runs at lower counts.
+/// Selects the randomized tests that otherwise run at lower counts.
 const SIMULATIONS: [&str; 5] = [
     "scenarios::crash::acknowledged",
     "scenarios::schedules::clusters",
     "log::crash::",
-    "determinism::hostile",
+    "determinism::tier2_hostile",
     "fuzz::",
 ];
 

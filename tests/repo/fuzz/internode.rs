@@ -66,7 +66,7 @@ fn field(number: u8, content: &[u8]) -> Vec<u8> {
 /// The worst case for memory is a list of empty elements that has just doubled its capacity. Random inputs rarely
 /// reach that case, so this test tries it in every field, three levels deep.
 #[test]
-fn lists_of_empty_elements_use_memory_in_proportion_to_their_size() {
+fn tier2_lists_of_empty_elements_use_memory_in_proportion_to_their_size() {
     let decoders = decoders();
     let mut messages: Vec<_> = (1..16).map(|number| (field(number, &[]).repeat(8193), 1)).collect();
     while let Some((message, depth)) = messages.pop() {

@@ -575,7 +575,7 @@ mod tests {
 
     /// This ensures that the memory limit stops a statement on all nodes or on none.
     #[test]
-    fn memory_charged_for_values_does_not_depend_on_the_cache() {
+    fn tier2_memory_charged_for_values_does_not_depend_on_the_cache() {
         let (cold, warm) = (BareDatabase::with(SCHEMA).reopen(), BareDatabase::with(SCHEMA));
         let forget = "PRAGMA shrink_memory";
         let remember = "SELECT sum(length(x)) FROM t; BEGIN; UPDATE t SET x = x || 1; ROLLBACK";

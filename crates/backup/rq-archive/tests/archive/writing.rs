@@ -81,7 +81,7 @@ fn restore_each_point(shape: &str, is_encrypted: bool) {
 }
 
 #[test]
-fn no_page_is_missed_when_a_busy_wal_restarts() {
+fn tier2_no_page_is_missed_when_a_busy_wal_restarts() {
     let mut fixture = Fixture::new("");
     fixture.settings.proof_interval = Some(Duration::from_millis(200));
     let service = fixture.start();
@@ -259,7 +259,7 @@ fn only_a_database_in_wal_mode_is_accepted() {
 }
 
 #[test]
-fn an_interrupted_restore_resumes_and_a_view_fetches_little() {
+fn tier2_an_interrupted_restore_resumes_and_a_view_fetches_little() {
     resume_and_view(&Fixture::new("PRAGMA page_size = 65536"));
 }
 

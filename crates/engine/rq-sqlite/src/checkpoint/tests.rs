@@ -162,7 +162,7 @@ fn truncating_the_wal_does_not_wait_for_readers() {
 }
 
 #[test]
-fn the_wal_stays_bounded_under_concurrent_writes_and_reads() {
+fn tier2_the_wal_stays_bounded_under_concurrent_writes_and_reads() {
     const TRIGGER: u64 = 1 << 20;
     /// The minimum and maximum number of transactions: the reader may block many last steps.
     const TRANSACTIONS: std::ops::RangeInclusive<u64> = 200..=5000;

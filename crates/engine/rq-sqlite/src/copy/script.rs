@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hex_literal_may_exceed_the_value_size_limit() {
+    fn tier2_a_hex_literal_may_exceed_the_value_size_limit() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let digits = std::io::repeat(b'7').take(130 << 20);
         let mut text =

@@ -240,7 +240,7 @@ fn rows_that_cannot_be_read_do_not_stop_the_statement() {
 }
 
 #[test]
-fn an_entry_with_too_many_changes_reports_the_reason() {
+fn tier2_an_entry_with_too_many_changes_reports_the_reason() {
     let many = "WITH n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 70) \
                 INSERT INTO t (name) SELECT hex(randomblob(500000)) FROM n";
     let told = changes(&[TABLE], vec![execute(&[many])]);

@@ -79,7 +79,7 @@ fn tier2_processes_in_other_time_zones_and_at_other_times_hold_equal_images() {
 }
 
 #[test]
-fn hostile_entries_leave_equal_images() {
+fn tier2_hostile_entries_leave_equal_images() {
     let soak = env::var_os("RQ_SOAK").is_some();
     let first = env::var("RQ_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
     let seeds = env::var("RQ_DETERMINISM_SEEDS").map_or(1, |count| count.parse().unwrap());
@@ -295,7 +295,7 @@ fn without_times(mut applied: Applied) -> Applied {
 }
 
 #[test]
-fn spilled_pages_of_a_rolled_back_transaction_do_not_count() {
+fn tier2_spilled_pages_of_a_rolled_back_transaction_do_not_count() {
     let (mut long_lived, mut reopened) = (Engine::new(), Engine::new());
     let fill = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 12000) \
                 INSERT INTO t SELECT i, random() || printf('%.*c', 4000, 'x') FROM n";

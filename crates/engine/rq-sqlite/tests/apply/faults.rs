@@ -167,7 +167,7 @@ fn a_vacuum_that_finds_no_space_is_tried_again() {
 }
 
 #[test]
-fn a_vacuum_that_finds_no_space_for_temporary_files_is_tried_again() {
+fn tier2_a_vacuum_that_finds_no_space_for_temporary_files_is_tried_again() {
     let hook = Once::new(FileKind::Temporary, Verdict::DiskFull);
     let (mut engine, mut twin) = twins(&hook);
     // More than fits into the page cache, which has the same size for the temporary database.

@@ -49,7 +49,7 @@ enum Role {
 }
 
 #[test]
-fn writers_with_different_histories_agree() {
+fn tier2_writers_with_different_histories_agree() {
     let number = |name, default| env::var(name).map_or(default, |it| it.parse::<u64>().unwrap());
     let grammar = Grammar::new();
     let first = number("RQ_SEED", 1);

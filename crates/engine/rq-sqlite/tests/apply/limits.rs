@@ -159,7 +159,7 @@ fn values_take_the_memory_that_their_entry_allows() {
 }
 
 #[test]
-fn from_rules_8_on_the_memory_of_an_entry_also_limits_the_compiler_and_counts_the_text() {
+fn tier2_from_rules_8_on_the_memory_of_an_entry_also_limits_the_compiler_and_counts_the_text() {
     let list = format!("DELETE FROM t WHERE 1 IN ({}1)", "1,".repeat(600_000));
     let padded =
         format!("INSERT INTO t VALUES (length(randomblob(60e6))) --{}", " ".repeat(5 << 20));

@@ -425,7 +425,8 @@ fn a_crash_or_fault_during_a_repair_leaves_the_old_file_or_the_new() {
 }
 
 #[test]
-fn a_crash_or_fault_while_a_file_comes_from_another_file_system_leaves_the_old_file_or_the_new() {
+fn tier2_a_crash_or_fault_while_a_file_comes_from_another_file_system_leaves_the_old_file_or_the_new()
+ {
     inject_faults(&NewerDatabase::new(), true, &[Loss::Some]);
 }
 

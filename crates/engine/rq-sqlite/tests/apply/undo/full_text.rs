@@ -55,7 +55,7 @@ fn statement(dice: &mut Dice) -> String {
 }
 
 #[test]
-fn an_undo_keeps_an_index_valid_or_needs_a_confirmation() {
+fn tier2_an_undo_keeps_an_index_valid_or_needs_a_confirmation() {
     let mut undone = [0; KINDS.len()];
     for seed in seeds(100) {
         let kind = usize::try_from(seed).unwrap() % KINDS.len();

@@ -9,6 +9,6 @@ mod recorded;
 use self::recorded::RecordedEngine;
 
 #[test]
-fn random_migrations_are_undone_exactly_or_refused_with_advice_that_works() {
+fn tier2_random_migrations_are_undone_exactly_or_refused_with_advice_that_works() {
     oracle::search(&mut RecordedEngine::new(), &mut RecordedEngine::new(), 100);
 }

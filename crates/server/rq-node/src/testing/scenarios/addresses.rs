@@ -20,7 +20,7 @@ const SCHEDULES: u64 = 6;
 const RECOVERY_SECONDS: u64 = 15;
 
 #[test]
-fn members_find_each_other_at_reassigned_addresses() {
+fn tier2_members_find_each_other_at_reassigned_addresses() {
     let first = std::env::var("RQ_SEED").map_or(1, |seed| seed.parse().unwrap());
     for seed in first..first + SCHEDULES {
         assert_eq!(simulate(seed, false, reassign), Ok(()), "RQ_SEED={seed}");

@@ -57,7 +57,7 @@ fn run_on_all_cores(seeds: &Range<u64>) -> Vec<Tally> {
 }
 
 #[test]
-fn late_responses_confirm_no_read_of_a_deposed_leader() {
+fn tier2_late_responses_confirm_no_read_of_a_deposed_leader() {
     of_three(&async |story| {
         // The leader keeps several entries in flight only if it has measured a long latency.
         story.air.set_round_trip(Duration::from_millis(40));

@@ -33,7 +33,7 @@ struct Run {
 }
 
 #[test]
-fn two_runs_of_one_seed_are_equal_and_of_two_seeds_are_not() {
+fn tier2_two_runs_of_one_seed_are_equal_and_of_two_seeds_are_not() {
     for seed in [1, 2, 3] {
         let (first, second) = (run(seed), run(seed));
         assert!(first.records.len() >= 30, "as many as were to be kept");

@@ -93,7 +93,7 @@ impl Operator {
 }
 
 #[test]
-fn undos_are_whole_and_keep_later_writes_under_faults() {
+fn tier2_undos_are_whole_and_keep_later_writes_under_faults() {
     of_three_with(record_history, &async |story| {
         story
             .ask(0, "CREATE TABLE mistakes (pair, side, a, b, PRIMARY KEY (pair, side))")

@@ -226,7 +226,7 @@ async fn a_leader_is_elected_although_all_disks_are_full() {
 
 /// This holds however many entries the node has yet to apply, even enough to block openraft.
 #[tokio::test(start_paused = true)]
-async fn a_follower_that_cannot_apply_keeps_storing_and_voting() {
+async fn tier2_a_follower_that_cannot_apply_keeps_storing_and_voting() {
     const ENTRIES: i64 = 1_500;
     use_threads();
     let mut tight = FillableCluster::new().await;
@@ -278,7 +278,7 @@ async fn a_write_ends_when_the_disks_of_all_followers_hang() {
 
 /// A full log must not keep its node from voting: with one member down, the majority needs it.
 #[tokio::test(start_paused = true)]
-async fn a_member_whose_log_is_full_votes() {
+async fn tier2_a_member_whose_log_is_full_votes() {
     use_threads();
     let mut tight = FillableCluster::new().await;
     let (leading, second, full) = (tight.node(0), tight.node(1), tight.node(2));
@@ -300,7 +300,7 @@ async fn a_member_whose_log_is_full_votes() {
 
 /// Heartbeats still reach such a node, but its data is stale.
 #[tokio::test(start_paused = true)]
-async fn a_follower_that_cannot_apply_is_neither_ready_nor_fresh() {
+async fn tier2_a_follower_that_cannot_apply_is_neither_ready_nor_fresh() {
     use_threads();
     for fill in [World::fill_database, World::fill_log] {
         let tight = FillableCluster::new().await;

@@ -288,7 +288,7 @@ async fn no_node_reports_a_leader_that_lost_its_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_with_a_full_disk_steps_down_and_catches_up_when_space_is_freed() {
+async fn tier2_a_leader_with_a_full_disk_steps_down_and_catches_up_when_space_is_freed() {
     use_threads();
     let (cluster, world) = with_a_small_disk().await;
     let small = cluster.members[0].node.clone();

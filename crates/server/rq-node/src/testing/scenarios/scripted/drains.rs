@@ -124,7 +124,7 @@ fn a_drained_node_leads_if_no_other_can() {
 }
 
 #[test]
-fn concurrent_changes_and_failovers_leave_a_quorum_of_undrained_voters() {
+fn tier2_concurrent_changes_and_failovers_leave_a_quorum_of_undrained_voters() {
     let variable =
         |name, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let first = variable("RQ_SEED", 1);

@@ -104,7 +104,7 @@ fn a_removed_node_that_still_runs_disturbs_nobody() {
 }
 
 #[test]
-fn a_node_that_lost_its_disk_has_no_vote_until_it_is_a_new_member() {
+fn tier2_a_node_that_lost_its_disk_has_no_vote_until_it_is_a_new_member() {
     of_three(&async |story| {
         let leader = story.leader().expect("a cluster that takes writes has a leader");
         let (lost, other) = ((leader + 1) % 3, (leader + 2) % 3);

@@ -297,7 +297,7 @@ fn no_mount_starts_while_writes_are_missing_although_their_host_and_the_leader_a
 }
 
 #[test]
-fn a_command_that_keeps_crashing_is_started_ever_later() {
+fn tier2_a_command_that_keeps_crashing_is_started_ever_later() {
     with_tables(keep_log, &async |story, leader| {
         let mut pauses = Vec::new();
         for id in 1..=5 {

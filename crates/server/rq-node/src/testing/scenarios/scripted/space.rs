@@ -137,7 +137,7 @@ impl DiskSchedule {
 }
 
 #[test]
-fn hosts_get_the_space_of_a_majority_on_disks_of_random_sizes() {
+fn tier2_hosts_get_the_space_of_a_majority_on_disks_of_random_sizes() {
     let variable =
         |name, default: u64| std::env::var(name).map_or(default, |value| value.parse().unwrap());
     let first = variable("RQ_SEED", 1);

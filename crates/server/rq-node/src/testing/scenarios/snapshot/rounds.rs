@@ -37,7 +37,7 @@ fn large() -> Party {
 const CHANGE: [&str; 1] = ["UPDATE t SET x = randomblob(1000) WHERE id IN (7, 2007)"];
 
 #[tokio::test(start_paused = true)]
-async fn a_large_database_needs_one_round_if_little_is_written_meanwhile() {
+async fn tier2_a_large_database_needs_one_round_if_little_is_written_meanwhile() {
     let (source, target) = (Arc::new(large()), Party::new());
     let before = source.image();
     let wires = Wires::to(&target);
@@ -96,7 +96,7 @@ async fn what_changed_after_it_was_sent_is_sent_again_and_what_changed_back_is_n
 
 /// This holds whatever limit a later round has.
 #[tokio::test(start_paused = true)]
-async fn the_first_round_releases_its_transaction_before_the_wal_is_large() {
+async fn tier2_the_first_round_releases_its_transaction_before_the_wal_is_large() {
     let (source, target) = (Arc::new(large()), Party::new());
     let wires = Wires::to(&target);
     let writer = Arc::clone(&source);
