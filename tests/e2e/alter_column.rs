@@ -39,7 +39,7 @@ fn every_route_alters_a_column_on_all_nodes() {
     let routes =
         ["/db/execute", "/db/execute?transaction", "/db/execute?queue&wait", "/db/request"];
     for (number, route) in routes.into_iter().enumerate() {
-        node.post(route, &json!([statement(number)]).to_string());
+        node.post(route, json!([statement(number)]).to_string());
         expect_default(node, number);
     }
 

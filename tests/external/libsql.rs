@@ -65,7 +65,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         python("libsql::sqlalchemy", || python_application("orm.py", "sqlite+libsql")),
         python("libsql::turso_sqlalchemy", || python_recipe("turso_orm.py", "database.py")),
         python("libsql::turso_sqlalchemy_async", || {
-            python_recipe("turso_async_orm.py", "async_database.py")
+            python_recipe("turso_async_orm.py", "async_database.py");
         }),
         python("libsql::turso_example", || python_example("turso.py", "turso_serverless.connect")),
         python("libsql::turso_alembic", alembic_recipe),

@@ -797,7 +797,7 @@ fn alter_column_waits_for_the_last_member(release: &Release) {
     upgrade(&mut cluster, 1);
     let refusal = run_session(&cluster, 0, &[ALTER]);
     assert!(format!("{refusal:?}").contains("finish the upgrade"), "{refusal:?}");
-    let response = cluster.node(0).post("/db/execute", &format!(r#"["{ALTER}"]"#)).text();
+    let response = cluster.node(0).post("/db/execute", format!(r#"["{ALTER}"]"#)).text();
     assert!(response.contains("syntax error"), "{response}");
 
     upgrade(&mut cluster, 2);
