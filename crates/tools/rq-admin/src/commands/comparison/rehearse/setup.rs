@@ -48,6 +48,7 @@ pub(super) struct ClusterSetup {
     pub(super) addresses: Vec<String>,
     /// The addresses that the members listen on, which may have other ports than they advertise.
     pub(super) listening_addresses: Vec<String>,
+    #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux has mounts"))]
     pub(super) cluster_id: Option<String>,
     pub(super) reach: Reach,
     /// A client for the cluster, if the cluster is reachable.
