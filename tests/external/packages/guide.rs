@@ -50,11 +50,11 @@ pub(super) fn follow(place: &TempDir) {
     web2.run("ip link set lan down");
     small.wait_for(FETCH);
     web2.run("ip link set lan up");
-    web1.wait_for("HOME=/root rqctl app list | grep web2");
+    web1.wait_for("HOME=/root rqctl app list | grep 'web1 *web2'");
 
     // The sandboxed nodes write the archive, and root can read it without further settings.
     web1.wait_for("cd /root && HOME=/root rqctl app export files --at '0s ago' --to copy && test -f copy/hello");
-    assert!(run(web1, "rqctl app disable files").contains("active on web2"));
+    assert!(disable_after_handover(web1).contains("active on web2"));
     run(web1, "! systemctl is-enabled rq-app@files && ! systemctl is-active rq-app@files");
     change_settings(web2);
     recover_quorum(&machines);
@@ -63,6 +63,17 @@ pub(super) fn follow(place: &TempDir) {
 /// Runs a script as root does after logging in, and returns all its output.
 fn run(machine: &SystemContainer, script: &str) -> String {
     machine.run(&format!("set -e; exec 2>&1; unset TMPDIR; export HOME=/root; cd; {script}"))
+}
+
+/// Runs `app disable`, and returns its output. A host that has just reconnected can briefly vanish
+/// from the standbys, as during an election. The command then changes nothing, and is repeated.
+fn disable_after_handover(host: &SystemContainer) -> String {
+    let mut printed = String::new();
+    rq_tests::wait_until("app disable finds the standby", || {
+        printed = run(host, "rqctl app disable files || test $? = 11");
+        !printed.contains("There is no standby")
+    });
+    printed
 }
 
 fn boot_on_one_network(place: &TempDir) -> [SystemContainer; 3] {
