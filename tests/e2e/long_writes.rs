@@ -70,6 +70,30 @@ fn reads_continue_and_writes_know_their_outcome_until_an_operator_cancels() {
 }
 
 #[test]
+fn a_snapshot_that_waits_for_a_long_write_is_not_a_failure() {
+    let snapshots = ["-raft-snap", "1", "-raft-snap-int", "2s"];
+    let node = Node::builder().flags(NO_STEP_LIMIT).flags(snapshots).start();
+    let counter = |name: &str| node.get("/debug/vars").json()["store"][name].as_u64().unwrap();
+    node.execute(TABLES);
+    let long = send_endless(&node, "/db/execute?timeout=5m");
+    let index = running_write(&node);
+
+    // The snapshot becomes due, and the node stops waiting for it after ten seconds.
+    thread::sleep(Duration::from_secs(14));
+    assert_eq!(counter("num_snapshots_failed"), 0);
+
+    let earlier_snapshots = counter("num_snapshots");
+    let mut desk = Desk::new();
+    desk.connect(&node);
+    desk.ok(&format!("rqctl query cancel {index} --yes"));
+    long.join().unwrap();
+    wait_until("snapshots resume", || {
+        node.execute(r#"["INSERT INTO small VALUES (1)"]"#);
+        counter("num_snapshots") > earlier_snapshots
+    });
+}
+
+#[test]
 fn a_member_that_is_down_stops_no_read_but_must_return_for_a_cancel() {
     let mut cluster = Cluster::builder(3).flags(NO_STEP_LIMIT).errors_expected().start();
     let (leader, down, mut desk) = (cluster.wait_leader(), cluster.a_follower(), Desk::new());

@@ -242,6 +242,11 @@ impl MaintenanceTask {
             maintainer.base.metrics.wal_snapshots.add(1);
         }
         if let Err(error) = maintainer.snapshot(None).await {
+            // A snapshot is made between two entries, so a long write only postpones it.
+            let progress = &maintainer.state.progress;
+            if progress.slow_entry().is_some() && !progress.is_apply_stalled() {
+                return;
+            }
             maintainer.base.metrics.snapshots_failed.add(1);
             tracing::warn!(component = "snapshot", "failed to make a snapshot: {error}");
         }
