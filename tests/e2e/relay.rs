@@ -24,6 +24,7 @@ fn only_a_node_id_of_this_cluster_chooses_the_recipient() {
         let response = node.get(status);
         assert_eq!(response.json(), "b/é?");
         assert_eq!(response.header("x-rq-node"), Some("b%2F%C3%A9%3F"));
+        assert_eq!(response.header("x-rq-relay-failed"), None);
         assert_eq!(node.request(&Request::get(status).header("x-rq-cluster", "other")).status, 421);
     }
     for (target, expected) in [
@@ -40,7 +41,9 @@ fn only_a_node_id_of_this_cluster_chooses_the_recipient() {
         assert_eq!((response.status, response.header("x-rq-node")), (expected, None), "{target}");
     }
     member.kill();
-    assert_eq!(entry.get(status).header("x-rq-error"), Some("forward_failed; outcome=not-done"));
+    let failure = entry.get(status);
+    assert_eq!(failure.header("x-rq-error"), Some("forward_failed; outcome=not-done"));
+    assert_eq!(failure.header("x-rq-relay-failed"), Some("1"));
 }
 
 #[test]

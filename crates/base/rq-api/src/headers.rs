@@ -24,6 +24,8 @@ pub const STRICT: &str = "x-rq-strict";
 pub const EXPORT: &str = "x-rq-export";
 /// The percent-encoded ID of the node that served a request below [`RELAY`](crate::paths::RELAY).
 pub const NODE: &str = "x-rq-node";
+/// Has the value 1 if the node has tried to relay the request to another member, and has failed.
+pub const RELAY_FAILED: &str = "x-rq-relay-failed";
 /// In the refusal of a request for another [`CLUSTER`]: that cluster's ID, if the node's cluster was recovered from it.
 pub const RECOVERED_FROM: &str = "x-rq-recovered-from";
 /// A random number by which a client can cancel its own running write.

@@ -14,7 +14,8 @@ pub struct RelayFailure<'a> {
 }
 
 impl RelayFailure<'_> {
-    /// Whether `message` reports such a failure.
+    /// Whether `message` reports such a failure. Needed only for nodes before 0.8, which do not
+    /// send [`RELAY_FAILED`](crate::headers::RELAY_FAILED).
     pub fn matches(message: &str) -> bool {
         message.starts_with(RELAY_FAILURE)
     }

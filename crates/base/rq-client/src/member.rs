@@ -137,18 +137,21 @@ impl Recipient {
         match client.send_to_hosts(self.addressed(Request::get(PROBE_PATH))).await {
             Ok(response) if self.has_served(&response) => Ok(()),
             Ok(response) => {
-                // Another node reports with these that it has tried to relay the probe.
-                let is_other_node = matches!(
+                let has_tried_to_relay = response.headers().contains_key(headers::RELAY_FAILED);
+                let has_status_of_other_node = matches!(
                     response.status(),
                     StatusCode::MISDIRECTED_REQUEST | StatusCode::INTERNAL_SERVER_ERROR
                 );
                 let error = self.error_of(response).await;
-                // Status 503 can come from the member, or from a node that has found the member unavailable.
-                let has_relayed = matches!(
+                // Status 503 can come from the member, or from a node that has found the member
+                // unavailable. Before 0.8, only the message distinguishes the two.
+                let is_older_relay = matches!(
                     &error,
                     Error::Refused { message, .. } if RelayFailure::matches(message)
                 );
-                Err(ProbeFailure { error, may_be_member: !(is_other_node || has_relayed) })
+                let is_other_node =
+                    has_tried_to_relay || has_status_of_other_node || is_older_relay;
+                Err(ProbeFailure { error, may_be_member: !is_other_node })
             }
             Err(error) => Err(ProbeFailure { error, may_be_member: false }),
         }

@@ -436,11 +436,22 @@ fn addresses_are_parsed_and_passwords_are_not_shown() {
 
 #[tokio::test]
 async fn a_node_that_cannot_relay_is_not_taken_for_the_member() {
-    let server = Server::start(|seen| {
+    assert_no_write_follows("503 Service Unavailable\nX-Rq-Relay-Failed: 1", "any text").await;
+}
+
+#[tokio::test]
+async fn an_older_node_that_cannot_relay_is_recognized_by_its_message() {
+    let message = r#"cannot relay to node "7": shutting down"#;
+    assert_no_write_follows("503 Service Unavailable", message).await;
+}
+
+/// Checks that a member's write is not sent to an address that gives this response to the probe.
+async fn assert_no_write_follows(head: &'static str, body: &'static str) {
+    let server = Server::start(move |seen| {
         if seen.line.starts_with("GET /nodes") {
             http_response("200 OK\nX-Rq-Cluster: c", r#"{"nodes":[]}"#)
         } else {
-            http_response("503 Service Unavailable", r#"cannot relay to node "7": shutting down"#)
+            http_response(head, body)
         }
     });
     let entry = client(&[&server.address]);

@@ -16,7 +16,7 @@ use http::{HeaderMap, HeaderValue, StatusCode, Version, header::HOST, request::P
 use percent_encoding::percent_decode_str;
 use rq_api::{
     error::Code,
-    headers::{CLUSTER, NODE, RECOVERED_FROM},
+    headers::{CLUSTER, NODE, RECOVERED_FROM, RELAY_FAILED},
     messages::RelayFailure,
     paths,
 };
@@ -145,11 +145,13 @@ pub(super) async fn send(
         is_http_1_0: call.head.version == Version::HTTP_10,
     };
     let prefix = format!("{}: ", RelayFailure { id });
-    match exchange(call.service, id, request).await {
-        Ok(reply) => reply,
+    let mut failure = match exchange(call.service, id, request).await {
+        Ok(reply) => return reply,
         Err(Error::Membership(reason)) => misdirected(&format!("{prefix}{reason}")),
         Err(error) => error::text_reply(&call, &error, &prefix),
-    }
+    };
+    failure.overrides.get_or_insert_default().insert(RELAY_FAILED, HeaderValue::from_static("1"));
+    failure
 }
 
 async fn exchange(service: &Service, id: &str, request: RelayedRequest) -> Result<Reply, Error> {
