@@ -191,8 +191,8 @@ pub use read::query::{Query, QueryEnd, ReadOrWrite};
 pub use read::readers::snapshot::{ReadLimits, Snapshot};
 pub use read::readers::{CancelFlag, QueryError, Readers, ReadersStatus};
 pub use rules::{
-    EXTENSIONS, NEWEST_RULES, OLDEST_RULES, RULES_5, RULES_6, RULES_8, RULES_9, SESSIONS, UNDO,
-    statement_rules,
+    EXTENSIONS, NEWEST_RULES, OLDEST_RULES, RULES_5, RULES_6, RULES_8, RULES_9, RULES_10, SESSIONS,
+    UNDO, statement_rules,
 };
 pub use statement::pragma::{ends_with_request, is_true};
 pub use transcript::{RecordedStep, Transcript};

@@ -7,8 +7,9 @@
 //! | release | held back besides the apply rules |
 //! |---|---|
 //! | 0.7 | cancelled writes, which it would take for entries that have failed on every node |
+//! | 0.8 | nothing |
 //!
-//! The files and the archive of 0.8 have the formats of 0.7, apart from fields that 0.7 ignores.
+//! The files and the archive have the formats of 0.7, apart from fields that older releases ignore.
 
 use std::{fmt, str::FromStr};
 
@@ -18,10 +19,14 @@ pub struct CompatibleRelease {
     name: &'static str,
     /// The newest apply rules that the release supports.
     pub(crate) rules: u32,
+    /// Whether the release understands that a running write was cancelled.
+    pub(crate) knows_cancels: bool,
 }
 
-const PREVIOUS_RELEASE: CompatibleRelease =
-    CompatibleRelease { name: "0.7", rules: rq_sqlite::RULES_8 };
+const RELEASES: [CompatibleRelease; 2] = [
+    CompatibleRelease { name: "0.7", rules: rq_sqlite::RULES_8, knows_cancels: false },
+    CompatibleRelease { name: "0.8", rules: rq_sqlite::RULES_9, knows_cancels: true },
+];
 
 impl CompatibleRelease {
     /// Checks that a cluster with these apply rules can still be downgraded to the release.
@@ -44,11 +49,11 @@ impl FromStr for CompatibleRelease {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if text.strip_suffix(".0").unwrap_or(text) == PREVIOUS_RELEASE.name {
-            Ok(PREVIOUS_RELEASE)
-        } else {
-            Err(format!("this version can stay compatible only with {PREVIOUS_RELEASE}"))
-        }
+        let name = text.strip_suffix(".0").unwrap_or(text);
+        RELEASES.into_iter().find(|release| release.name == name).ok_or_else(|| {
+            let names = RELEASES.map(|release| release.name).join(" or ");
+            format!("this version can stay compatible only with {names}")
+        })
     }
 }
 
@@ -63,12 +68,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_previous_release_is_accepted() {
-        for text in ["0.7", "0.7.0"] {
-            assert_eq!(text.parse(), Ok(PREVIOUS_RELEASE));
+    fn only_the_supported_releases_are_accepted() {
+        for (text, rules) in [("0.7", 8), ("0.7.0", 8), ("0.8", 9), ("0.8.0", 9)] {
+            assert_eq!(text.parse::<CompatibleRelease>().unwrap().rules, rules);
         }
-        for text in ["0.6", "0.8", "0.70", "7", "true", "0.7.", ".0"] {
-            assert!(text.parse::<CompatibleRelease>().unwrap_err().ends_with("only with 0.7"));
+        for text in ["0.6", "0.9", "0.70", "7", "true", "0.7.", ".0"] {
+            let error = text.parse::<CompatibleRelease>().unwrap_err();
+            assert!(error.ends_with("only with 0.7 or 0.8"), "{error}");
         }
     }
 }

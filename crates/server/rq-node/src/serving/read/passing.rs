@@ -192,7 +192,11 @@ impl Passing {
             applied_index: progress.applied().index,
             // Read after the applied index, so that a skipped entry does not appear as applied.
             is_skipped: parking.is_skipped(index),
-            stays_compatible: self.base.options.compatible_with.is_some(),
+            stays_compatible: self
+                .base
+                .options
+                .compatible_with
+                .is_some_and(|release| !release.knows_cancels),
             members_without,
         }
     }
