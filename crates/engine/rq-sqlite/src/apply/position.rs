@@ -29,11 +29,16 @@ impl Position {
         self.offset.store(offset, Relaxed);
     }
 
+    /// The index of the running statement string in its request.
+    pub fn string_index(&self) -> usize {
+        self.strings_begun.load(Relaxed).saturating_sub(1)
+    }
+
     /// The number of the running request in `operation`, and its SQL text from the running statement on. `None` if the
     /// operation has no SQL text.
     pub fn locate<'a>(&self, operation: Operation<'a>) -> Option<(usize, &'a str)> {
         let request = self.request.load(Relaxed);
-        let string = self.strings_begun.load(Relaxed).saturating_sub(1);
+        let string = self.string_index();
         let statement = match operation {
             Operation::Batch(requests) => requests.get(request)?.statements.get(string)?,
             _ => &operation.transactions().get(request)?.steps.get(string)?.0.statement,

@@ -63,6 +63,7 @@ async fn wait(call: &HttpCall<'_>, ticket: Ticket) -> Result<(), Reply> {
     match tokio::time::timeout(call.timeout(), ticket.done).await {
         Ok(Ok(Ok(()))) => Ok(()),
         Ok(Ok(Err(QueueError::Node(error)))) => Err(error::json_reply(call, &error)),
+        Ok(Ok(Err(QueueError::Cancelled(_)))) => Err(error::json_reply(call, &Error::Cancelled)),
         Ok(Ok(Err(QueueError::Statement(error)))) => Err(error::rollback_reply(call, &error)),
         Ok(Err(_gone)) => {
             let reason = "the write queue stopped before it reported a result".to_owned();

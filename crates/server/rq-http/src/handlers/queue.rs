@@ -7,6 +7,8 @@
 //!   that is one transaction and was rolled back by a statement.
 //! - Only requests of plain statements ([`is_plain`]) share a batch, and with it the budget of one request. Trailing
 //!   statements that failed because the budget was exhausted are run again.
+//! - A cancel rolls back a whole log entry. Only the request whose statement was running is dropped, and the others are
+//!   sent again. If that statement is unknown, the whole batch is dropped.
 //! - A batch whose outcome is unknown is never sent twice.
 
 use std::{
@@ -18,7 +20,7 @@ use std::{
 };
 
 use rq_history::Origin;
-use rq_node::{ClientScope, EffectKnown, Error, Request, Route, TimedOutcome};
+use rq_node::{CancelTarget, ClientScope, EffectKnown, Error, Request, Route, TimedOutcome};
 use rq_security::Credentials;
 use rq_sql::{ErrorKind, Outcome, SqlError, Statement, classify::begins_with, split::has_several};
 use rq_sync::lock;
@@ -32,8 +34,9 @@ use crate::{observe::metrics::Metrics, options::QueueOptions, slot::NodeSlot};
 /// How long the queue waits before it tries a batch again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The timeout for a batch that is forwarded to the leader.
-const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
+/// The timeout for a batch that is forwarded to the leader. A failover ends the wait sooner. The
+/// batch must outlast a long write in its log entry, so that it can be sent again after a cancel.
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// The size at which a batch is closed, so that it stays an ordinary log entry.
 const BATCH_BYTES: usize = 4 << 20;
@@ -94,13 +97,16 @@ pub(crate) enum QueueError {
     /// A statement of the write failed, and the transaction was rolled back, so the write had no effect.
     #[error("{0}")]
     Statement(SqlError),
+    /// A user cancelled the write's log entry while its statement with this index was running.
+    #[error("{}", Error::Cancelled)]
+    Cancelled(usize),
 }
 
 impl QueueError {
     fn outcome(&self) -> EffectKnown {
         match self {
             Self::Node(error) => error.outcome(),
-            Self::Statement(_) => EffectKnown::NotDone,
+            Self::Statement(_) | Self::Cancelled(_) => EffectKnown::NotDone,
         }
     }
 }
@@ -311,6 +317,9 @@ impl Worker {
     async fn flush(&mut self, batch: Vec<QueuedRequest>) {
         self.metrics.queue_sent.add(batch.len() as u64);
         match self.run_items(&batch).await {
+            Err(QueueError::Cancelled(index)) => {
+                self.resend_without(batch, index).await;
+            }
             Err(error)
                 if batch.len() > 1
                     && error.outcome() == EffectKnown::NotDone
@@ -341,6 +350,21 @@ impl Worker {
                     self.report_outcome(item, result);
                 }
             }
+        }
+    }
+
+    /// Drops the request that contains the cancelled statement of a batch, and runs the others.
+    async fn resend_without(&mut self, batch: Vec<QueuedRequest>, cancelled_index: usize) {
+        let mut first_index = 0;
+        for item in batch {
+            let indexes = first_index..first_index + item.statements.len();
+            first_index = indexes.end;
+            let result = if indexes.contains(&cancelled_index) {
+                Err(Error::Cancelled.into())
+            } else {
+                self.run_items(std::slice::from_ref(&item)).await.map(drop)
+            };
+            self.report_outcome(item, result);
         }
     }
 
@@ -379,7 +403,8 @@ impl Worker {
                 }
             };
             mark(true);
-            let error = match self.attempt(items).await {
+            let scope = ClientScope::new(common_origin(items));
+            let error = match self.attempt(items, &scope).await {
                 Ok(written) => {
                     if let Some(error) = self.rollback_cause(&written) {
                         // Requests that were rolled back can be retried, one by one if there are several.
@@ -399,6 +424,13 @@ impl Worker {
             };
             mark(error.outcome() == EffectKnown::Unknown);
             self.count_failure(&error);
+            match scope.cancel_target().filter(|_| error == Error::Cancelled) {
+                Some(CancelTarget::OtherRequest) => continue,
+                Some(CancelTarget::OwnStatement(index)) => {
+                    return Err(QueueError::Cancelled(index));
+                }
+                None => {}
+            }
             if is_last || !is_transient(&error) {
                 return Err(error.into());
             }
@@ -428,7 +460,11 @@ impl Worker {
         })
     }
 
-    async fn attempt(&self, items: &[QueuedRequest]) -> Result<Vec<TimedOutcome>, Error> {
+    async fn attempt(
+        &self,
+        items: &[QueuedRequest],
+        scope: &ClientScope,
+    ) -> Result<Vec<TimedOutcome>, Error> {
         let node = self.slot.get().ok_or(Error::NotOpen)?;
         let statements = items.iter().flat_map(|item| item.statements.iter().cloned()).collect();
         let transaction = self.options.transaction;
@@ -439,7 +475,6 @@ impl Worker {
             retries: 0,
         };
         let write = Request { transaction, ..Request::execute(statements) };
-        let scope = ClientScope::new(common_origin(items));
         let accepted = scope.run(node.run(write, &route)).await?;
         let writes = scope.writes();
         for item in items {

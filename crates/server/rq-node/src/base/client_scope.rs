@@ -23,12 +23,25 @@ pub struct ClientScope(Option<Arc<Attribution>>);
 struct Attribution {
     origin: Origin,
     writes: Mutex<Vec<WriteId>>,
+    cancel_target: Mutex<Option<CancelTarget>>,
+}
+
+/// What was running when a user cancelled the log entry that contains a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CancelTarget {
+    /// The request's statement with this index.
+    OwnStatement(usize),
+    /// Another request of the entry.
+    OtherRequest,
 }
 
 impl ClientScope {
     /// The scope of one request.
     pub fn new(origin: Option<Origin>) -> Self {
-        Self(origin.map(|origin| Arc::new(Attribution { origin, writes: Mutex::default() })))
+        Self(origin.map(|origin| {
+            let (writes, cancel_target) = Default::default();
+            Arc::new(Attribution { origin, writes, cancel_target })
+        }))
     }
 
     /// The scope of the running task.
@@ -49,6 +62,17 @@ impl ClientScope {
     /// The IDs of the latest committed writes, oldest first.
     pub fn writes(&self) -> Vec<WriteId> {
         self.0.as_ref().map(|attribution| lock(&attribution.writes).clone()).unwrap_or_default()
+    }
+
+    /// What was running when the client's write was cancelled, if this node knows that.
+    pub fn cancel_target(&self) -> Option<CancelTarget> {
+        *lock(&self.0.as_ref()?.cancel_target)
+    }
+
+    pub(crate) fn set_cancel_target(&self, target: Option<CancelTarget>) {
+        if let Some(attribution) = &self.0 {
+            *lock(&attribution.cancel_target) = target;
+        }
     }
 
     /// Records that writes of this client are committed.

@@ -149,8 +149,16 @@ pub(crate) async fn interrupt(reads: &Reads, index: u64) -> EntryReport {
     if let Some(entry) = running_entry(reads, index)
         && refusal(&entry).is_none()
         && reads.state.engine.parking.fence.is_below(index)
-        && let Some(interrupt) = entry.interrupt
+        && let Some(interrupt) = &entry.interrupt
     {
+        // This request is repeated until the node has promised. Only the first one sees the
+        // statement that the user means, because the rollback may change the position.
+        if !interrupt.is_cancelled()
+            && let Some((command, (request, statement))) =
+                entry.command.as_ref().zip(entry.running_string())
+        {
+            reads.state.engine.applier.attempts().record_cancel(command.tags(), request, statement);
+        }
         interrupt.cancel();
     }
     reads.passing.report(index).await

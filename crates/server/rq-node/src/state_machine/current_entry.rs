@@ -78,6 +78,12 @@ impl CurrentEntry {
         self.command.as_ref()?.origin(self.request()?)
     }
 
+    /// The number of the running request, and the index of its running statement string.
+    pub(crate) fn running_string(&self) -> Option<(usize, usize)> {
+        let (request, _) = self.position.locate(self.operation()?)?;
+        Some((request, self.position.string_index()))
+    }
+
     /// The number of the running request.
     fn request(&self) -> Option<usize> {
         Some(self.position.locate(self.operation()?).map_or(0, |(request, _)| request))

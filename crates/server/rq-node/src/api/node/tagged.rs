@@ -70,6 +70,9 @@ impl Inner {
                 Err(Error::OutcomeUnknown("the leader changed while the write was in progress".to_owned()))
             }
         };
+        if matches!(sent, Err(Error::Cancelled)) {
+            ClientScope::current().set_cancel_target(watched.cancel_target());
+        }
         let reason = match (sent, served_by) {
             (Err(Error::OutcomeUnknown(reason)), _) => reason,
             (Err(Error::ShuttingDown), Some(address)) => {
@@ -86,6 +89,7 @@ impl Inner {
         // Boxed, to keep the future of every write small.
         let is_final =
             Box::pin(self.serving.writes.wait_until_final(&watched, attempt.time_left())).await;
+        ClientScope::current().set_cancel_target(watched.cancel_target());
         match watched.finish() {
             AttemptStatus::Committed(outcome, id) => {
                 let index = id.index;

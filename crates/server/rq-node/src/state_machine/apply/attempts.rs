@@ -10,7 +10,7 @@ use rq_sqlite::{Applied, EntryId, RequestOutcome};
 use rq_sync::lock;
 use tokio::sync::Notify;
 
-use crate::base::{command::tag::Tag, observe::clients::RecentClients};
+use crate::base::{client_scope::CancelTarget, command::tag::Tag, observe::clients::RecentClients};
 
 /// Tracks this node's tagged write attempts, to find their outcomes in the applied entries.
 #[derive(Debug, Default)]
@@ -28,6 +28,8 @@ struct State {
     term: u64,
     /// The attempts, by sequence number.
     watched: BTreeMap<u64, (Tag, AttemptStatus)>,
+    /// The watched attempts whose entry a cancel has interrupted, by sequence number.
+    cancel_targets: BTreeMap<u64, CancelTarget>,
 }
 
 /// What the entries applied so far say about an attempt.
@@ -86,6 +88,21 @@ impl Attempts {
         self.reach_term(&mut state, id.term);
     }
 
+    /// Records that a cancel interrupts the entry with these tags, at a statement of one request.
+    pub(crate) fn record_cancel(&self, tags: &[Tag], request: usize, statement: usize) {
+        let mut state = lock(&self.state);
+        for (position, tag) in tags.iter().enumerate() {
+            if state.status(tag).is_some() {
+                let target = if position == request {
+                    CancelTarget::OwnStatement(statement)
+                } else {
+                    CancelTarget::OtherRequest
+                };
+                state.cancel_targets.insert(tag.sequence, target);
+            }
+        }
+    }
+
     /// Records that entries up to `last` are not applied here, because a snapshot or a repair contains them. Call this
     /// before the applied index is published.
     pub(super) fn skip(&self, last: EntryId) {
@@ -136,6 +153,11 @@ impl AttemptWatch<'_> {
         matches!(lock(&self.attempts.state).status(&self.tag), Some(AttemptStatus::Committed(..)))
     }
 
+    /// What this node was running when a cancel interrupted the attempt's entry.
+    pub(crate) fn cancel_target(&self) -> Option<CancelTarget> {
+        lock(&self.attempts.state).cancel_targets.get(&self.tag.sequence).copied()
+    }
+
     /// Stops watching the attempt, and returns its status.
     pub(crate) fn finish(self) -> AttemptStatus {
         let watched = lock(&self.attempts.state).watched.remove(&self.tag.sequence);
@@ -145,7 +167,9 @@ impl AttemptWatch<'_> {
 
 impl Drop for AttemptWatch<'_> {
     fn drop(&mut self) {
-        lock(&self.attempts.state).watched.remove(&self.tag.sequence);
+        let mut state = lock(&self.attempts.state);
+        state.watched.remove(&self.tag.sequence);
+        state.cancel_targets.remove(&self.tag.sequence);
     }
 }
 
