@@ -117,6 +117,31 @@ fn modification_times_come_last_and_get_a_warning() {
 }
 
 #[test]
+fn the_year_of_a_day_first_name_begins_no_date() {
+    let (desk, _node) = start();
+    for (month, second) in [("01", "02"), ("06", "01"), ("11", "01")] {
+        let file = format!("b/db-14-{month}-2024_0315{second}.sqlite");
+        desk.ok(&format!("rqctl backup create - > {file}; touch -t 2024{month}140315 {file}"));
+    }
+    let output = desk.expect("rqctl restore run b --to restored.db", 0, "by modification time");
+    assert!(output.contains("using b/db-14-11-2024_031501.sqlite"), "{output}");
+    let output = desk.expect("rqctl restore plan b --at 2024-02-01T00:00Z", 0, "db-14-01-2024");
+    assert!(output.contains("compared with --at by its modification time"), "{output}");
+}
+
+#[test]
+fn an_age_limit_warns_if_only_the_modification_time_dates_the_backup() {
+    let (desk, _node) = start();
+    desk.ok("rqctl backup create db.sqlite; cp db.sqlite b/");
+    for command in ["verify", "verify --all", "drill"] {
+        let check = format!("rqctl backup {command} b -q --fail-older-than 2d");
+        desk.expect(&check, 0, "uses its modification time");
+        let advised = format!("cp db.sqlite.manifest.json b/; {check}; rm b/*.json");
+        assert_eq!(desk.ok(&advised), "");
+    }
+}
+
+#[test]
 fn force_keeps_a_backup_that_the_new_one_does_not_continue() {
     let runtime = Runtime::new().unwrap();
     let server = runtime.block_on(Server::start());

@@ -90,6 +90,11 @@ impl BackupFile {
         if self.manifest.is_ok() { TimeSource::Recorded } else { self.estimated_time.1 }
     }
 
+    /// Whether [`Self::time`] is only the modification time, which copying changes.
+    pub(crate) fn is_undated(&self) -> bool {
+        self.time_source() == TimeSource::Modification
+    }
+
     /// The position of the backup in its cluster's log, if the manifest records it.
     pub(crate) fn position(&self) -> Option<LogPosition> {
         let manifest = self.manifest.as_ref().ok()?;
@@ -114,7 +119,7 @@ impl BackupFile {
         BackupFacts {
             name: cloud::file_name(&self.path),
             time: manifest.map_or(self.time(), |manifest| manifest.time),
-            is_undated: manifest.is_none() && self.time_source() == TimeSource::Modification,
+            is_undated: manifest.is_none() && self.is_undated(),
             cluster: manifest.and_then(|manifest| manifest.cluster.as_deref()),
             index: manifest.and_then(|manifest| manifest.applied_index),
             is_confirmed: manifest.is_some_and(|manifest| manifest.confirmed == Some(true)),

@@ -204,6 +204,15 @@ async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result
         scripts.retain(|script| at.is_none_or(|at| script.time() <= at));
     }
     let oldest = copies.iter().map(BackupFile::time).min().map(whole_seconds);
+    if warns
+        && at.is_some()
+        && let Some(undated) = copies.iter().rfind(|copy| copy.is_undated())
+    {
+        warn(&format!(
+            "{} is compared with --at by its modification time, which copying changes; to be certain of a backup, name its file",
+            undated.path
+        ));
+    }
     copies.retain(|copy| at.is_none_or(|at| copy.time() <= at));
     let newest = copies
         .iter()

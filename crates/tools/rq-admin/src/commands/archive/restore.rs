@@ -81,6 +81,12 @@ pub(crate) async fn choose(
         rq_terminal::terminal::warn(&format!(
             "{url} contains both an archive and backups; using {newer}, which is newer"
         ));
+        if copy.is_undated() {
+            rq_terminal::terminal::warn(&format!(
+                "the age of {} is its modification time, which copying changes",
+                copy.path
+            ));
+        }
         if !is_newer {
             return Ok(None);
         }

@@ -3,20 +3,29 @@
 use std::{fmt, time::Duration};
 
 use jiff::Timestamp;
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
 
-use crate::backup::catalog;
+use crate::backup::catalog::{self, BackupFile};
 
 /// The age of a backup or restore point.
 #[derive(Clone, Copy)]
 pub(super) struct BackupAge {
     taken: Timestamp,
     now: Timestamp,
+    /// Whether `taken` is only the modification time of the file.
+    is_undated: bool,
 }
 
 impl BackupAge {
     pub(super) fn since(taken: Timestamp) -> Self {
-        Self { taken, now: catalog::now() }
+        Self { taken, now: catalog::now(), is_undated: false }
+    }
+
+    pub(super) fn of(backup: &BackupFile) -> Self {
+        Self { is_undated: backup.is_undated(), ..Self::since(backup.time()) }
     }
 
     pub(super) fn seconds(self) -> i64 {
@@ -26,6 +35,11 @@ impl BackupAge {
     /// Fails if the backup `name` is older than `limit`, or if its age is unknown.
     pub(super) fn check(self, name: &str, limit: Option<Duration>) -> Result<(), Failure> {
         let Some(limit) = limit else { return Ok(()) };
+        if self.is_undated {
+            warn(&format!(
+                "{name} has no usable manifest and no date in its name, so --fail-older-than uses its modification time, which copying changes; copy the manifest too, or put a date such as 2026-03-11 in the name"
+            ));
+        }
         let age = Duration::try_from(self.now.duration_since(self.taken)).unwrap_or_default();
         let message = if rq_backup::is_in_future(self.taken, self.now) {
             format!(

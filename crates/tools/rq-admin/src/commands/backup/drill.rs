@@ -54,16 +54,15 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
     let identities = context.identities()?;
     let open = |database: &Path| BackupInput::examine(database, None, &identities);
     let chosen = RestoreSource::choose(context, &args.source, args.at.as_ref(), false).await?;
-    let (file, time) = match &chosen {
-        RestoreSource::Point(point) => (None, point.time()),
+    let (file, age) = match &chosen {
+        RestoreSource::Point(point) => (None, BackupAge::since(point.time())),
         RestoreSource::Backup(backup) => {
             // A pipe has no metadata. A missing file is reported below.
             let file = backup.file().await.ok();
-            let time = file.as_ref().map_or_else(catalog::now, BackupFile::time);
-            (file, time)
+            let age = file.as_ref().map_or_else(|| BackupAge::since(catalog::now()), BackupAge::of);
+            (file, age)
         }
     };
-    let age = BackupAge::since(time);
     let (name, source) = match chosen {
         RestoreSource::Point(_) => {
             fetched = chosen.fetch(context).await?;

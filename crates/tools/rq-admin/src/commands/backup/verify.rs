@@ -26,7 +26,7 @@ pub(super) async fn verify(
 ) -> Result<(), Failure> {
     let copy = BackupFile::find(&catalog::resolve(path).await?).await?;
     context.print_unless_quiet(&read(context, &copy).await?)?;
-    BackupAge::since(copy.time()).check(&copy.path, age_limit)
+    BackupAge::of(&copy).check(&copy.path, age_limit)
 }
 
 /// `backup verify --sample`, or `--all` without a `count`. Continues after a failure, and reports them all.
@@ -52,7 +52,7 @@ pub(super) async fn several(
         missing.into_iter().map(|message| Failure::new(Exit::Invalid, message)).collect();
     let mut backups = inventory.with_warnings();
     if let Some(newest) = backups.iter().rfind(|backup| backup.has_data()).or(backups.last()) {
-        failures.extend(BackupAge::since(newest.time()).check(&newest.path, age_limit).err());
+        failures.extend(BackupAge::of(newest).check(&newest.path, age_limit).err());
     }
     if let Some(count) = count {
         backups = fastrand::choose_multiple(backups, count.into());
@@ -114,7 +114,7 @@ async fn read(context: &Context, copy: &BackupFile) -> Result<Report, Failure> {
     if copy.drill_failed_at().is_none() {
         record(context, copy, TestResult::Passed).await;
     }
-    let age = BackupAge::since(copy.time());
+    let age = BackupAge::of(copy);
     let (bytes, sha256) = (examined.checksum.bytes, &examined.checksum.sha256);
     let (has_manifest, compared) = match &copy.manifest {
         Ok(_) => (true, "matches its manifest".to_owned()),
