@@ -30,6 +30,15 @@ fn running_write(node: &Node) -> Value {
     index()
 }
 
+fn cancel(node: &Node, index: &Value) {
+    let request = Request::new("DELETE", &format!("/db/running/writes/{index}"), "");
+    wait_until("the write is cancelled", || node.request(&request).status == 200);
+}
+
+fn http_counter(node: &Node, name: &str) -> u64 {
+    node.get("/debug/vars").json()["http"][name].as_u64().unwrap()
+}
+
 #[test]
 fn reads_continue_and_writes_know_their_outcome_until_an_operator_cancels() {
     let (mut cluster, mut desk) = (Cluster::builder(3).flags(NO_STEP_LIMIT).start(), Desk::new());
@@ -131,6 +140,89 @@ fn ctrl_c_cancels_the_shells_own_write_and_no_other() {
 }
 
 #[test]
+fn no_statement_begins_after_ctrl_c_despite_keep_going() {
+    let (node, desk) = (Node::builder().flags(NO_STEP_LIMIT).start(), Desk::new());
+    node.execute(TABLES);
+    let (inner, outer, marker) = (desk.name("inner"), desk.name("outer"), desk.name("marker"));
+    fs::write(&inner, format!("SELECT missing;\n{ENDLESS};\nDROP TABLE small;")).unwrap();
+    fs::write(&outer, format!(".read {inner}\nDROP TABLE small;")).unwrap();
+    let touch = format!(".shell touch {marker}");
+    let arguments = ["--host", node.http_addr(), "--keep-going", "-f", &outer, "-c", &touch];
+    let mut shell = Process::start(binaries::rqsh(), &arguments);
+    running_write(&node);
+    shell.signal(Signal::INT);
+    assert_eq!(shell.wait(Duration::from_secs(60)).code(), Some(130));
+    wait_until("the outcome is printed", || shell.stderr().concat().contains("not done"));
+    assert_eq!(node.value("SELECT count(*) FROM small"), 0);
+    assert!(!desk.path("marker").exists());
+}
+
+#[test]
+fn a_write_that_is_committed_after_ctrl_c_is_reported() {
+    let node = Node::builder().flags(NO_STEP_LIMIT).start();
+    node.execute(TABLES);
+    for (count, script) in
+        [(1, "INSERT INTO small VALUES (1)"), (2, "BEGIN; INSERT INTO small VALUES (2); COMMIT")]
+    {
+        let long = send_endless(&node, "/db/execute");
+        let (index, earlier_requests) = (running_write(&node), http_counter(&node, "executions"));
+        let arguments = ["--host", node.http_addr(), "--quiet", "-c", script];
+        let mut shell = Process::start(binaries::rqsh(), &arguments);
+        wait_until("the write waits", || http_counter(&node, "executions") > earlier_requests);
+        shell.signal(Signal::INT);
+        wait_until("the shell reacts", || shell.stderr().concat().contains("cancelling"));
+        cancel(&node, &index);
+        long.join().unwrap();
+        assert_eq!(shell.wait(Duration::from_secs(60)).code(), Some(130));
+        wait_until("the outcome is printed", || shell.stderr().concat().contains("was committed"));
+        assert_eq!(node.value("SELECT count(*) FROM small"), count);
+    }
+}
+
+#[test]
+fn a_cancel_drops_no_other_queued_write() {
+    // Three requests make one batch, however slowly they arrive.
+    let queue = ["-write-queue-batch-size", "3", "-write-queue-timeout", "1h"];
+    let cluster = Cluster::builder(2).flags(NO_STEP_LIMIT).flags(queue).errors_expected().start();
+    let (leader, follower) =
+        (cluster.node(cluster.wait_leader()), cluster.node(cluster.a_follower()));
+    leader.execute(TABLES);
+    let insert = |value: u32| format!("INSERT INTO small VALUES ({value})");
+    let enqueue = |node: &Node, requests: [Value; 3]| {
+        for request in requests {
+            assert_eq!(node.post("/db/execute?queue", request.to_string()).status, 200);
+        }
+    };
+    let expect_rows = |expected: &str| {
+        let rows = "SELECT group_concat(x ORDER BY rowid) FROM small";
+        wait_until("the queued rows arrive", || leader.value(rows) == expected);
+        leader.execute(r#"["DELETE FROM small"]"#);
+    };
+    for node in [leader, follower] {
+        // The long write is in the queue's own batch.
+        let long_request = json!([insert(3), ENDLESS]);
+        enqueue(node, [json!([insert(1), insert(2)]), long_request, json!([insert(4)])]);
+        cancel(leader, &running_write(leader));
+        expect_rows("1,2,4");
+
+        // The batch waits behind one long write, and then shares a log entry with a second one.
+        let first = send_endless(leader, "/db/execute");
+        let (first_index, earlier) = (running_write(leader), http_counter(leader, "executions"));
+        let second = send_endless(leader, "/db/execute");
+        wait_until("the second write waits", || http_counter(leader, "executions") > earlier);
+        enqueue(node, [5, 6, 7].map(|value| json!([insert(value)])));
+        // If the batch has not reached the leader by then, it only gets an entry of its own.
+        thread::sleep(Duration::from_millis(300));
+        cancel(leader, &first_index);
+        first.join().unwrap();
+        wait_until("the second write runs", || running_write(leader) != first_index);
+        cancel(leader, &running_write(leader));
+        assert!(second.join().unwrap().contains("cancelled"));
+        expect_rows("5,6,7");
+    }
+}
+
+#[test]
 fn a_queued_write_and_a_statement_of_a_transaction_are_cancelled() {
     let (node, mut desk) =
         (Node::builder().flags(NO_STEP_LIMIT).errors_expected().start(), Desk::new());
@@ -144,6 +236,7 @@ fn a_queued_write_and_a_statement_of_a_transaction_are_cancelled() {
     node.post("/db/execute?queue", r#"["INSERT INTO small VALUES (1)"]"#);
     cancel("write");
     assert!(queued.join().unwrap().contains("cancelled"));
+    wait_until("the other request arrives", || node.value("SELECT count(*) FROM small") == 1);
 
     let mut stream = Stream::new("");
     stream.all(&node, &["BEGIN"]);

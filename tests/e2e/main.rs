@@ -173,6 +173,9 @@ mod imports;
 /// Interactive transactions in `rq-client`, `rqsh` and `rqctl`.
 mod transaction_tools;
 
+/// The files of migration tools, in `rqsh`, `load` and `rehearse`.
+mod migration_files;
+
 /// `/metrics`, the alert rules and the dashboard.
 mod monitoring;
 

@@ -26,6 +26,7 @@ use rq_terminal::{
     failure::{Exit, Failure},
     terminal::say,
 };
+use signal_hook::consts::SIGINT;
 use tokio::{
     runtime::{Builder, Runtime},
     signal::unix::{SignalKind, signal},
@@ -46,7 +47,7 @@ const PROBE_DELAY: Duration = Duration::from_secs(2);
 /// The timeout of that probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A script catches Ctrl-C only during a write that has taken this long.
+/// In a script, Ctrl-C cancels only a write that has taken this long.
 const LONG_WRITE: Duration = Duration::from_millis(200);
 
 /// The shell's connection to the cluster.
@@ -54,6 +55,10 @@ pub(crate) struct Connection {
     runtime: Runtime,
     client: Client,
     interrupt: watch::Sender<bool>,
+    /// Set by the signal handler itself, whereas `interrupt` is set a moment later by a task.
+    is_interrupted: Arc<AtomicBool>,
+    /// Whether Ctrl-C came during a short write of a script.
+    has_delayed_termination: AtomicBool,
     catches_interrupts: bool,
     /// Whether Ctrl-C terminates the program; empty until a handler is installed.
     interrupt_terminates: OnceLock<Arc<AtomicBool>>,
@@ -129,6 +134,8 @@ impl Connection {
             client: attributed(client),
             own_writes: OwnWrites::default(),
             interrupt,
+            is_interrupted: Arc::default(),
+            has_delayed_termination: AtomicBool::new(false),
             catches_interrupts: false,
             interrupt_terminates: OnceLock::new(),
             members,
@@ -171,18 +178,21 @@ impl Connection {
     fn handle_interrupts(&self) {
         let terminates = self.interrupt_terminates.get_or_init(|| {
             let (interrupt, terminates) = (self.interrupt.clone(), Arc::default());
+            let is_interrupted = Arc::clone(&self.is_interrupted);
+            drop(signal_hook::flag::register(SIGINT, Arc::clone(&is_interrupted)));
             let _runtime = self.runtime.enter();
             // Without a handler, Ctrl-C ends the program as usual.
             if let Ok(mut signal) = signal(SignalKind::interrupt()) {
                 // A handler cannot be removed, so a second one imitates the default action.
-                let number = signal_hook::consts::SIGINT;
                 drop(signal_hook::flag::register_conditional_default(
-                    number,
+                    SIGINT,
                     Arc::clone(&terminates),
                 ));
                 self.runtime.spawn(async move {
                     while signal.recv().await.is_some() {
-                        interrupt.send_replace(true);
+                        if is_interrupted.load(Ordering::SeqCst) {
+                            interrupt.send_replace(true);
+                        }
                     }
                 });
             }
@@ -193,12 +203,22 @@ impl Connection {
 
     /// Clears the interrupt flag.
     pub(crate) fn clear_interrupt(&self) {
-        self.interrupt.send_replace(false);
+        self.set_interrupt(false);
+    }
+
+    fn set_interrupt(&self, is_set: bool) {
+        self.is_interrupted.store(is_set, Ordering::SeqCst);
+        self.interrupt.send_replace(is_set);
+    }
+
+    /// Whether Ctrl-C would have terminated the program, had a short write not been in progress.
+    pub(crate) fn has_delayed_termination(&self) -> bool {
+        self.has_delayed_termination.load(Ordering::SeqCst)
     }
 
     /// Whether Ctrl-C was pressed since the flag was last cleared.
     pub(crate) fn is_interrupted(&self) -> bool {
-        *self.interrupt.borrow()
+        self.is_interrupted.load(Ordering::SeqCst)
     }
 
     /// Runs a future until it completes or Ctrl-C is pressed.
@@ -227,10 +247,11 @@ impl Connection {
         future: impl Future<Output = Result<T, E>>,
     ) -> Result<T, Failure> {
         let mut interrupt = self.interrupt.subscribe();
+        let began = Instant::now();
+        self.handle_interrupts();
         let second_interrupt = async {
             if !self.catches_interrupts {
                 tokio::time::sleep(LONG_WRITE).await;
-                self.handle_interrupts();
             }
             drop(interrupt.wait_for(|is_set| *is_set).await);
             tokio::select! {
@@ -246,6 +267,9 @@ impl Connection {
         });
         if let Some(terminates) = self.interrupt_terminates.get() {
             terminates.store(!self.catches_interrupts, Ordering::SeqCst);
+        }
+        if !self.catches_interrupts && self.is_interrupted() && began.elapsed() < LONG_WRITE {
+            self.has_delayed_termination.store(true, Ordering::SeqCst);
         }
         result
     }
@@ -283,13 +307,33 @@ impl Connection {
             Effect::Write => self.wait_for_write(begin),
         };
         let response = response.map_err(|failure| sent(failure, call.effect))?;
-        // Report the outcome of a write even after Ctrl-C.
-        let was_interrupted = call.effect == Effect::Write && self.interrupt.send_replace(false);
+        if call.effect == Effect::Read || !self.is_interrupted() {
+            return self.receive(response, call.effect, began, receiver);
+        }
+        // Read the outcome of a write even after Ctrl-C. The flag must then stop the script,
+        // whatever that outcome is.
+        self.set_interrupt(false);
+        let received = self.receive(response, call.effect, began, receiver);
+        self.set_interrupt(true);
+        received.map_err(|failure| match failure.exit {
+            Exit::OutcomeUnknown => failure,
+            _ => Failure { exit: Exit::Interrupted, ..failure },
+        })
+    }
+
+    /// Streams the results of a request that was sent at `began` to `receiver`.
+    fn receive(
+        &self,
+        response: Response,
+        effect: Effect,
+        began: Instant,
+        receiver: &mut dyn Receiver,
+    ) -> Result<ResponseInfo, Failure> {
         let header = |name| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
         let mut info = ResponseInfo {
             served_by: header(headers::SERVED_BY),
             level: header(headers::LEVEL),
-            was_write: call.effect == Effect::Write,
+            was_write: effect == Effect::Write,
             has_infinity: header(headers::ERROR)
                 .is_some_and(|value| read_header(&value).0 == Some(Code::ValueNotRepresentable)),
             waited: began.elapsed(),
@@ -298,7 +342,7 @@ impl Connection {
         let mut body = Body { connection: self, response, rest: Bytes::new(), failure: None };
         let read = stream::read(&mut body, receiver);
         if let Some(failure) = body.failure {
-            return Err(sent(failure, call.effect));
+            return Err(sent(failure, effect));
         }
         info.tail = match read {
             // No tail means that the receiver stopped early; it reports why.
@@ -309,16 +353,9 @@ impl Connection {
             }
         };
         if let Some(message) = info.tail.error.take() {
-            let mut failure = diagnostic::request_failure(body.response.failure(message));
-            if was_interrupted && failure.exit != Exit::OutcomeUnknown {
-                failure.exit = Exit::Interrupted;
-            }
-            return Err(failure);
+            return Err(diagnostic::request_failure(body.response.failure(message)));
         }
         info.elapsed = began.elapsed();
-        if was_interrupted {
-            self.interrupt.send_replace(true);
-        }
         if let Some(address) = info.served_by.as_ref().filter(|_| info.is_from_leader()) {
             self.note_leader(address);
         }

@@ -1,12 +1,17 @@
 //! Runs scripts, and the individual statements and dot commands in them.
 
 use std::{
-    io::{BufRead as _, BufReader, Read},
+    fs::File,
+    io::{self, BufRead as _, BufReader, Read, Seek as _},
+    os::fd::AsFd as _,
     path::Path,
     time::Instant,
 };
 
-use rq_rows::script::Script;
+use rq_rows::{
+    migration::{ReadAhead, Refusal, UpSections},
+    script::Script,
+};
 use rq_sql::export::{RECOVER_PREAMBLE, storage_setting};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -85,6 +90,15 @@ impl Shell {
         name: &str,
         source: impl Read + Send,
     ) -> Result<(), Failure> {
+        self.run_source(name, source, ReadAhead::Full)
+    }
+
+    fn run_source(
+        &mut self,
+        name: &str,
+        source: impl Read + Send,
+        read_ahead: ReadAhead,
+    ) -> Result<(), Failure> {
         if self.scripts.depth >= DEPTH_MAX {
             let message = format!(
                 "{name}: scripts are nested {DEPTH_MAX} levels deep; does one read itself?"
@@ -93,7 +107,7 @@ impl Shell {
         }
         self.scripts.depth += 1;
         let mut outcome = ScriptProgress { name, first: None, is_ended: false };
-        let read = self.run_lines(&mut outcome, source);
+        let read = self.run_lines(&mut outcome, source, read_ahead);
         self.scripts.depth -= 1;
         read.and(outcome.first.map_or(Ok(()), Err))
     }
@@ -104,18 +118,22 @@ impl Shell {
     /// The file cannot be read, or see [`Shell::run_script`].
     pub(crate) fn run_file(&mut self, path: &Path) -> Result<(), Failure> {
         if path == Path::new("-") {
-            return self.run_script("standard input", std::io::stdin());
+            let input = io::stdin().as_fd().try_clone_to_owned().map(File::from);
+            let read_ahead = input.map_or(ReadAhead::Available, |input| read_ahead_of(&input));
+            return self.run_source("standard input", io::stdin(), read_ahead);
         }
         let beside = self.scripts.directory.as_ref().map(|directory| directory.join(path));
         let beside = beside.filter(|beside| !path.exists() && beside.exists());
         let path = beside.as_deref().unwrap_or(path);
         let name = path.display().to_string();
-        let file = std::fs::File::open(path);
+        let file = File::open(path);
         let file =
             file.map_err(|error| Failure::new(Exit::NotFound, format!("{name}: {error}")))?;
+        check_large_file(&name, &file)?;
+        let read_ahead = read_ahead_of(&file);
         let outer =
             std::mem::replace(&mut self.scripts.directory, path.parent().map(Path::to_owned));
-        let done = self.run_script(&name, file);
+        let done = self.run_source(&name, file, read_ahead);
         self.scripts.directory = outer;
         done
     }
@@ -138,9 +156,16 @@ impl Shell {
         &mut self,
         outcome: &mut ScriptProgress<'_>,
         source: impl Read + Send,
+        read_ahead: ReadAhead,
     ) -> Result<(), Failure> {
-        let unreadable = |error| Failure::new(Exit::Usage, format!("{}:1: {error}", outcome.name));
-        let mut source = BufReader::new(Script::open(source).map_err(unreadable)?);
+        let name = if outcome.name.is_empty() { "--command" } else { outcome.name };
+        let source = Script::open(source).map_err(|error| unreadable(name, 1, &error))?;
+        let source = UpSections::open(source, name, read_ahead, terminal::warn);
+        let source = source.map_err(|refusal| refused_at_start(&refusal))?;
+        if let Some(notice) = source.notice() {
+            terminal::say(&notice);
+        }
+        let mut source = BufReader::new(source);
         let mut script = ScriptParser::new(self.invocation.is_rqlite);
         let mut bytes = Vec::new();
         for number in 1.. {
@@ -149,7 +174,7 @@ impl Shell {
                 Failure::new(Exit::Usage, format!("{}:{number}: {reason}", outcome.name))
             };
             let length = source.read_until(b'\n', &mut bytes);
-            if length.map_err(|error| wrong(error.to_string()))? == 0 {
+            if length.map_err(|error| unreadable(outcome.name, number, &error))? == 0 {
                 break;
             }
             let line = std::str::from_utf8(&bytes);
@@ -163,7 +188,6 @@ impl Shell {
                 }
             }
             if is_idle && line.trim() == exports::FAILED_DUMP_END {
-                let name = if outcome.name.is_empty() { "--command" } else { outcome.name };
                 return Err(exports::failed_dump(&format!("{name}:{number}")));
             }
         }
@@ -185,13 +209,24 @@ impl Shell {
         self.run(item).or_else(|failure| exports::judge_failure(&item.text, failure))
     }
 
+    /// Whether a failure ends all scripts even with `--keep-going`, because the user pressed Ctrl-C.
+    pub(crate) fn is_stopped_by(&self, failure: &Failure) -> bool {
+        failure.exit == Exit::Interrupted || self.connection.is_interrupted()
+    }
+
     /// Runs one item of a script, and records whether the script continues.
     fn run_item(&mut self, outcome: &mut ScriptProgress<'_>, item: &Item) {
         self.scripts.line = item.line;
         let is_from_file =
             item.kind == ItemKind::Statement && !outcome.name.is_empty() && !self.is_typed();
-        let done =
-            if is_from_file { self.run_from_file(outcome.name, item) } else { self.run(item) };
+        let done = if self.connection.is_interrupted() {
+            // Ctrl-C came while the shell was waiting for this item.
+            Ok(())
+        } else if is_from_file {
+            self.run_from_file(outcome.name, item)
+        } else {
+            self.run(item)
+        };
         self.scripts.line = 1;
         let done = done.and_then(|()| match self.connection.is_interrupted() {
             // Ctrl-C came during a write, which was allowed to finish.
@@ -209,17 +244,19 @@ impl Shell {
                 ("", line) => format!("line {line}: {}", failure.message),
                 (name, line) => format!("{name}:{line}: {}", failure.message),
             };
-            outcome.is_ended = self.options.stops_on_error || self.connection.is_interrupted();
+            let is_stopped = self.is_stopped_by(&failure);
+            outcome.is_ended = self.options.stops_on_error || is_stopped;
             if self.invocation.is_rqlite && !self.invocation.is_interactive {
                 // As in rqlite's shell: errors go to standard output, and SQL errors leave the exit code at 0.
                 drop(print(format!("Error: {}\n", failure.message).as_bytes()));
                 failure.message.clear();
-                if failure.exit == Exit::Sql {
+                if failure.exit == Exit::Sql && !is_stopped {
                     return;
                 }
             }
-            if outcome.is_ended {
-                outcome.first.get_or_insert(failure);
+            if is_stopped || outcome.is_ended && outcome.first.is_none() {
+                // Any earlier failure was printed already. This one says what became of a write.
+                outcome.first = Some(failure);
             } else {
                 report(&failure);
                 let silent = Failure::new(failure.exit, "");
@@ -227,6 +264,50 @@ impl Shell {
             }
         }
         outcome.is_ended |= self.scripts.exit_code.is_some();
+    }
+}
+
+/// The writer of a pipe may wait for the results of a statement before it sends the next one.
+fn read_ahead_of(file: &File) -> ReadAhead {
+    if file.metadata().is_ok_and(|metadata| metadata.is_file()) {
+        ReadAhead::Full
+    } else {
+        ReadAhead::Available
+    }
+}
+
+/// Checks the annotations in a file that is too large to be read ahead, and rewinds the file.
+fn check_large_file(name: &str, mut file: &File) -> Result<(), Failure> {
+    let is_large = file
+        .metadata()
+        .is_ok_and(|metadata| metadata.is_file() && metadata.len() > ReadAhead::BYTES_MAX as u64);
+    if !is_large {
+        return Ok(());
+    }
+    // The run itself reports any other error, with its line.
+    if let Ok(script) = Script::open(file) {
+        let sections = UpSections::open(script, name, ReadAhead::Available, |_| {});
+        let mut sections = sections.map_err(|refusal| refused_at_start(&refusal))?;
+        if let Err(error) = io::copy(&mut sections, &mut io::sink())
+            && let Some(refusal) = Refusal::of(&error)
+        {
+            return Err(refused_at_start(refusal));
+        }
+    }
+    file.rewind().map_err(|error| unreadable(name, 1, &error))
+}
+
+fn refused_at_start(refusal: &Refusal) -> Failure {
+    Failure::new(Exit::Invalid, format!("{refusal}. Nothing in this script was run"))
+}
+
+/// The failure for a script that cannot be read from this line on.
+fn unreadable(name: &str, line: usize, error: &io::Error) -> Failure {
+    match Refusal::of(error) {
+        Some(refusal) => {
+            Failure::new(Exit::Invalid, format!("{refusal}. The script was run up to that line"))
+        }
+        None => Failure::new(Exit::Usage, format!("{name}:{line}: {error}")),
     }
 }
 

@@ -151,6 +151,13 @@ fn start(cli: &Cli, mut sources: Vec<ScriptSource>, is_rqlite: bool) -> Result<u
     shell.connection.find_host();
     let done = run_sources(&mut shell, &sources, cli.transaction);
     let done = done.and(shell.target.reset(None));
+    if let Err(failure) = &done
+        && shell.connection.has_delayed_termination()
+    {
+        // End by the signal, as between two statements, so that a loop in the calling shell ends too.
+        report(failure);
+        drop(signal_hook::low_level::emulate_default_handler(signal_hook::consts::SIGINT));
+    }
     match shell.scripts.exit_code {
         // A non-zero code from `.exit` takes precedence over an earlier error.
         Some(code) if code > 0 => {
@@ -175,7 +182,7 @@ fn run_sources(shell: &mut Shell, sources: &[ScriptSource], is_whole: bool) -> R
             ScriptSource::File(path) => shell.run_file(path),
         };
         if let Err(failure) = done {
-            if shell.options.stops_on_error || is_whole {
+            if shell.options.stops_on_error || is_whole || shell.is_stopped_by(&failure) {
                 return Err(failure);
             }
             report(&failure);

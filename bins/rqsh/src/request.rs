@@ -59,6 +59,9 @@ impl Shell {
                 return Err(self.statement_error(&text, message, code.as_deref()));
             }
         }
+        if done.response.was_write {
+            self.report_late_interrupt();
+        }
         if done.response.has_infinity {
             warn("a number is infinite; this older node sends it as NULL");
         }

@@ -133,6 +133,14 @@ impl Shell {
         }
     }
 
+    /// Called after a commit. If the user has pressed Ctrl-C, says that the write took effect all
+    /// the same, despite `--quiet`.
+    pub(crate) fn report_late_interrupt(&self) {
+        if self.connection.is_interrupted() {
+            terminal::say("the write was committed before Ctrl-C could cancel it");
+        }
+    }
+
     /// Whether the user has typed the running statement, at the prompt or in the editor.
     pub(crate) fn is_typed(&self) -> bool {
         self.invocation.is_interactive && self.scripts.depth <= self.scripts.edited_depth

@@ -188,6 +188,7 @@ impl Shell {
             }
             failure
         })?;
+        self.report_late_interrupt();
         let statements = self.session.transaction.take().unwrap_or_default().statements;
         if statements.iter().any(|statement| sql::changes_schema(&statement.sql)) {
             self.refresh_schema();
@@ -244,6 +245,7 @@ impl Shell {
         statements: &[Statement],
         mut done: Execution,
     ) -> Result<(), Failure> {
+        self.report_late_interrupt();
         if statements.iter().any(|statement| sql::changes_schema(&statement.sql)) {
             self.refresh_schema();
         }

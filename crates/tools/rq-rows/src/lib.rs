@@ -4,6 +4,7 @@
 //! [`Reader`] returns its rows; [`number`] parses localized numbers. Nothing is guessed silently: a decision is recorded
 //! in [`FileFormat::notes`] with the option that overrides it, and ambiguous input is an error that names its position.
 //! [`exact`] is the CSV dialect that keeps types, and [`script`] reads SQL scripts in the same encodings.
+//! [`migration`] selects the statements to run from the file of a migration tool.
 
 mod envelope;
 mod form;
@@ -15,6 +16,7 @@ mod tabs;
 mod text;
 
 pub mod exact;
+pub mod migration;
 pub mod number;
 pub mod script;
 

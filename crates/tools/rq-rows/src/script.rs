@@ -68,8 +68,8 @@ impl Read for Script<'_> {
 }
 
 /// Tracks strings and quoted names, in which a carriage return is data.
-#[derive(Clone, Copy, Default)]
-enum Lexer {
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Lexer {
     #[default]
     Code,
     /// After a `-` or `/` that may start a comment.
@@ -82,7 +82,7 @@ enum Lexer {
 }
 
 impl Lexer {
-    fn is_quoted_after(&mut self, byte: u8) -> bool {
+    pub(crate) fn is_quoted_after(&mut self, byte: u8) -> bool {
         *self = match (*self, byte) {
             (Self::Quoted(end), _) if byte == end => Self::Code,
             (Self::LineComment, b'\r' | b'\n') | (Self::BlockComment(b'*'), b'/') => Self::Code,

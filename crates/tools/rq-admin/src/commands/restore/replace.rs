@@ -9,6 +9,7 @@ use rq_api::{
 };
 use rq_client::{Client, Error, Upload};
 use rq_health::history::History;
+use rq_rows::migration::Refusal;
 use rq_sqlite::ScriptError;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -401,6 +402,9 @@ fn refusal(error: Error, name: &str, of_file: Exit) -> Failure {
             message,
             ..
         } => Failure::new(of_file, format!("{name}: {message}")),
+        Error::Source { error, .. } if Refusal::of(&error).is_some() => {
+            Failure::new(Exit::Invalid, format!("{error}. Nothing was changed"))
+        }
         error => error.into(),
     }
 }

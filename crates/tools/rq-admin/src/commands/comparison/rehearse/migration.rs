@@ -7,12 +7,17 @@ use std::{
     process::Stdio,
 };
 
+use rq_rows::migration::Refusal;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
 };
 
-use super::{confinement, migration_tool, piped::PipedScript, setup::ClusterSetup};
+use super::{
+    confinement, migration_tool,
+    piped::{PipedScript, STANDARD_INPUT},
+    setup::ClusterSetup,
+};
 use crate::{
     Context,
     backup::{
@@ -29,8 +34,6 @@ use crate::{
 };
 
 pub(super) const INTERRUPTED: &str = "the copy was removed";
-
-const STANDARD_INPUT: &str = "standard input";
 
 pub(super) enum Migration {
     /// Scripts, each of which runs as under `load`.
@@ -56,13 +59,16 @@ impl Migration {
             for path in &args.scripts {
                 inputs.push(BackupInput::open(context, &context.locate(path)).await?);
             }
-            return Ok((Self::scripts(inputs)?, None));
+            return Ok((Self::scripts(context, inputs)?, None));
         }
         if io::stdin().is_terminal() || context.global.dry_run {
             return Ok((Self::shell(None)?, None));
         }
         let reading = unless_stopped(in_thread(|_| PipedScript::read()), "nothing was rehearsed");
         let script = reading.await?.map_err(|error| match error.kind() {
+            _ if Refusal::of(&error).is_some() => {
+                Failure::new(Exit::Invalid, format!("{error}. Nothing was run"))
+            }
             io::ErrorKind::InvalidData => {
                 Failure::new(Exit::Invalid, format!("{STANDARD_INPUT}: {error}"))
             }
@@ -83,13 +89,16 @@ impl Migration {
                 Failure { message, ..failure }
             },
         )?;
+        for notice in &script.notices {
+            context.say_despite_quiet(notice);
+        }
         let migration =
-            Self::scripts(vec![BackupInput { name: STANDARD_INPUT.to_owned(), ..input }])?;
+            Self::scripts(context, vec![BackupInput { name: STANDARD_INPUT.to_owned(), ..input }])?;
         let queries = if script.has_queries { Some(Self::shell(Some(script))?) } else { None };
         Ok((migration, queries))
     }
 
-    fn scripts(inputs: Vec<BackupInput>) -> Result<Self, Failure> {
+    fn scripts(context: &Context, inputs: Vec<BackupInput>) -> Result<Self, Failure> {
         if let Some(BackupInput { name, .. }) = inputs.iter().find(|input| input.kind != Kind::Sql)
         {
             let message = format!(
@@ -97,7 +106,8 @@ impl Migration {
             );
             return Err(Failure::new(Exit::Usage, message));
         }
-        Ok(Self::Scripts(inputs))
+        let scripts = inputs.into_iter().map(|input| without_down_sections(context, input));
+        Ok(Self::Scripts(scripts.collect::<Result<_, _>>()?))
     }
 
     fn shell(script: Option<PipedScript>) -> Result<Self, Failure> {
@@ -130,7 +140,6 @@ impl Migration {
         match self {
             Self::Scripts(inputs) => {
                 for input in inputs {
-                    let input = without_down_sections(context, input)?;
                     unless_stopped(send_script(context, &node.client, input, None), INTERRUPTED)
                         .await?;
                 }

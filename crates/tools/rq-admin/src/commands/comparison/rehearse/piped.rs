@@ -9,7 +9,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_rows::script::Script;
+use rq_rows::{
+    migration::{ReadAhead, UpSections},
+    script::Script,
+};
 use rq_sql::{
     classify::{Kind, kind},
     split::Splitter,
@@ -17,6 +20,8 @@ use rq_sql::{
 };
 
 use crate::backup::leftovers::ScratchDirectory;
+
+pub(super) const STANDARD_INPUT: &str = "standard input";
 
 /// How deeply `.read` is followed.
 const READ_DEPTH_MAX: usize = 8;
@@ -26,6 +31,8 @@ pub(super) struct PipedScript {
     directory: ScratchDirectory,
     /// The dot commands, without each `.read` that was replaced with its file.
     pub(super) commands: Vec<String>,
+    /// What the user must be told about the migration files in the script.
+    pub(super) notices: Vec<String>,
     /// Whether a statement may return rows, which only the shell prints.
     pub(super) has_queries: bool,
     /// Whether the script has statements, and does not end by rolling them back.
@@ -35,8 +42,13 @@ pub(super) struct PipedScript {
 impl PipedScript {
     pub(super) fn read() -> io::Result<Self> {
         let directory = ScratchDirectory::create()?;
-        let mut script =
-            Self { directory, commands: Vec::new(), has_queries: false, has_effect: false };
+        let mut script = Self {
+            directory,
+            commands: Vec::new(),
+            notices: Vec::new(),
+            has_queries: false,
+            has_effect: false,
+        };
         io::copy(&mut io::stdin(), &mut File::create(script.original())?)?;
         let mut sql = BufWriter::new(File::create(script.sql())?);
         script.expand(&script.original(), 0, &mut sql)?;
@@ -60,7 +72,13 @@ impl PipedScript {
 
     fn expand(&mut self, path: &Path, depth: usize, sql: &mut impl Write) -> io::Result<()> {
         let mut splitter = Splitter::new();
-        for bytes in BufReader::new(Script::open(File::open(path)?)?).split(b'\n') {
+        let name = if depth == 0 { STANDARD_INPUT.into() } else { path.to_string_lossy() };
+        // As in the shell, a Down section ends with its file. The warnings come when the script runs.
+        let source =
+            UpSections::open(Script::open(File::open(path)?)?, &name, ReadAhead::Full, |_| {})
+                .map_err(|refusal| io::Error::new(io::ErrorKind::InvalidData, refusal))?;
+        self.notices.extend(source.notice());
+        for bytes in BufReader::new(source).split(b'\n') {
             let mut bytes = bytes?;
             bytes.push(b'\n');
             let line = String::from_utf8_lossy(&bytes);

@@ -1,0 +1,298 @@
+//! Leaves out the Down sections of a migration file of goose, dbmate or sql-migrate.
+//!
+//! Those tools mark the sections with comments, so SQLite alone would run the migration and then
+//! its reversal. Every script of `rqsh`, `rqctl load` and `rqctl rehearse` passes through
+//! [`UpSections`], so that they all run the same statements. A script whose sections are uncertain
+//! is refused, because a wrong guess either drops data or skips a migration.
+
+mod annotation;
+
+use std::{
+    collections::VecDeque,
+    error::Error,
+    fmt,
+    io::{self, BufRead as _, BufReader, ErrorKind, Read},
+};
+
+use self::annotation::Annotation;
+use crate::script::{Lexer, Script};
+
+/// A longer line is read in parts.
+const PART_BYTES_MAX: u64 = 1 << 20;
+
+/// How much of a script is checked before its first statement is returned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadAhead {
+    /// Up to [`Self::BYTES_MAX`].
+    Full,
+    /// Only what has arrived, unless the script turns out to be a migration file.
+    Available,
+}
+
+impl ReadAhead {
+    /// The most text that is held in memory.
+    pub const BYTES_MAX: usize = 8 << 20;
+}
+
+/// Why a script must not be run, with the file and the line.
+#[derive(Debug)]
+pub struct Refusal(String);
+
+impl Refusal {
+    /// The refusal that has ended a read from [`UpSections`], if that is the cause of `error`.
+    pub fn of(error: &io::Error) -> Option<&Self> {
+        error.get_ref()?.downcast_ref()
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl Error for Refusal {}
+
+/// The part of the script that is being read.
+#[derive(Clone, Copy, PartialEq)]
+enum Section {
+    /// The comments before the first statement or section.
+    Header,
+    /// A script whose first statement precedes any Up comment. Its text is not changed.
+    Plain,
+    Up,
+    Down,
+}
+
+/// Reads a script, with empty lines in place of its Down sections, so that errors name the right
+/// line. The output has no section comments, so it can be joined with other scripts.
+pub struct UpSections<R> {
+    source: BufReader<R>,
+    name: String,
+    warn: fn(&str),
+    section: Section,
+    lexer: Lexer,
+    /// The number of the line that is being read.
+    line: usize,
+    is_at_line_start: bool,
+    /// Whether the rest of the line is a comment or a dot command, in which quotes mean nothing.
+    ignores_rest_of_line: bool,
+    output: VecDeque<u8>,
+    /// The error that follows `output`.
+    error: Option<io::Error>,
+    has_ended: bool,
+}
+
+impl<R: Read> UpSections<R> {
+    /// Begins to read UTF-8 text. `name` identifies the script in messages, and `warn` prints a
+    /// warning.
+    ///
+    /// # Errors
+    /// The text that was read ahead is refused. A later [`Refusal`] is the error of a read.
+    pub fn open(
+        source: R,
+        name: &str,
+        read_ahead: ReadAhead,
+        warn: fn(&str),
+    ) -> Result<Self, Refusal> {
+        let mut script = Self {
+            source: BufReader::with_capacity(Script::HEAD_BYTES, source),
+            name: name.to_owned(),
+            warn,
+            section: Section::Header,
+            lexer: Lexer::default(),
+            line: 1,
+            is_at_line_start: true,
+            ignores_rest_of_line: false,
+            output: VecDeque::new(),
+            error: None,
+            has_ended: false,
+        };
+        while !script.has_ended
+            && script.output.len() < ReadAhead::BYTES_MAX
+            && (read_ahead == ReadAhead::Full
+                || script.section != Section::Plain
+                || script.has_buffered_line())
+        {
+            script.advance();
+        }
+        match script.error.as_ref().and_then(Refusal::of) {
+            Some(refusal) => Err(Refusal(refusal.0.clone())),
+            None => Ok(script),
+        }
+    }
+
+    /// What the user must be told, if the script is a migration file.
+    pub fn notice(&self) -> Option<String> {
+        matches!(self.section, Section::Up | Section::Down).then(|| {
+            format!(
+                "{} is the file of a migration tool, so only its Up section is run, and the tool's journal is not updated",
+                self.name
+            )
+        })
+    }
+
+    /// Whether the text is certain to equal that of the source.
+    pub fn is_unchanged(&self) -> bool {
+        self.section == Section::Plain
+    }
+
+    fn has_buffered_line(&self) -> bool {
+        self.source.buffer().contains(&b'\n')
+    }
+
+    /// Processes the next line, or the next part of a long one.
+    fn advance(&mut self) {
+        let mut part = Vec::new();
+        let processed = match self.source.by_ref().take(PART_BYTES_MAX).read_until(b'\n', &mut part)
+        {
+            Ok(_) => self.process(&part).map_err(|reason| {
+                let refusal = Refusal(format!("{}:{}: {reason}", self.name, self.line));
+                io::Error::new(ErrorKind::InvalidData, refusal)
+            }),
+            Err(error) => Err(error),
+        };
+        self.error = processed.err();
+        self.has_ended = part.is_empty() || self.error.is_some();
+    }
+
+    fn process(&mut self, part: &[u8]) -> Result<(), String> {
+        let text = part.strip_prefix("\u{feff}".as_bytes()).unwrap_or(part).trim_ascii_start();
+        let is_quoted = matches!(self.lexer, Lexer::Quoted(_) | Lexer::BlockComment(_));
+        // No statement of a Down section can fail, so nothing else would reveal a stray quote there.
+        if self.section == Section::Down
+            && is_quoted
+            && text.starts_with(b"--")
+            && Annotation::of(&String::from_utf8_lossy(text), true) == Some(Annotation::Up)
+        {
+            return Err(
+                "this Up comment is inside a string or comment of the Down section before \
+                        it; close that, or run each file separately"
+                    .to_owned(),
+            );
+        }
+        let mut ends_statement = false;
+        if let Some(start) = self.find_comment(text) {
+            let comment = String::from_utf8_lossy(&text[start..]);
+            if let Some(annotation) = Annotation::of(&comment, self.is_at_line_start && start == 0)
+            {
+                ends_statement = self.interpret(annotation, comment.trim_end())?;
+            }
+        }
+        self.is_at_line_start = part.ends_with(b"\n");
+        if ends_statement || self.section == Section::Down {
+            // The last statement of a section needs no semicolon.
+            self.output.extend(ends_statement.then_some(b';'));
+            self.output.extend(self.is_at_line_start.then_some(b'\n'));
+        } else {
+            self.output.extend(part);
+        }
+        if self.is_at_line_start {
+            self.line += 1;
+            self.ignores_rest_of_line = false;
+        }
+        Ok(())
+    }
+
+    /// Advances the lexer over a part of a line, and returns the offset of its `--` comment.
+    fn find_comment(&mut self, text: &[u8]) -> Option<usize> {
+        let is_dot_command = self.is_at_line_start
+            && self.lexer == Lexer::Code
+            && matches!(text, [b'.' | b'\\', letter, ..] if letter.is_ascii_alphabetic());
+        if is_dot_command {
+            self.ignores_rest_of_line = true;
+            self.end_header();
+        }
+        if self.ignores_rest_of_line {
+            return None;
+        }
+        for (offset, byte) in text.iter().enumerate() {
+            let was_comment = matches!(self.lexer, Lexer::BlockComment(_));
+            let is_quoted = self.lexer.is_quoted_after(*byte);
+            if self.lexer == Lexer::LineComment {
+                self.lexer = Lexer::Code;
+                self.ignores_rest_of_line = true;
+                return Some(offset.saturating_sub(1));
+            }
+            let is_code = self.lexer == Lexer::Code && !was_comment && !byte.is_ascii_whitespace();
+            if is_quoted || is_code {
+                self.end_header();
+            }
+        }
+        None
+    }
+
+    fn end_header(&mut self) {
+        if self.section == Section::Header {
+            self.section = Section::Plain;
+        }
+    }
+
+    /// Follows an annotation, and returns whether it ends a statement.
+    ///
+    /// # Errors
+    /// The reason why the script is refused.
+    fn interpret(&mut self, annotation: Annotation, comment: &str) -> Result<bool, String> {
+        let shown = &comment[..comment.floor_char_boundary(80)];
+        match (annotation, self.section) {
+            (Annotation::Up, Section::Plain) => Err(format!(
+                "statements precede the first Up comment ({shown}); move them below it, or into a file of their own"
+            )),
+            (Annotation::Up, _) => {
+                self.section = Section::Up;
+                Ok(true)
+            }
+            (Annotation::Down, Section::Up) => {
+                self.section = Section::Down;
+                Ok(true)
+            }
+            (Annotation::Down, _) => Err(format!(
+                "this Down comment ({shown}) does not end an Up section; add the Up comment, or remove this one to run the statements below it"
+            )),
+            (Annotation::MalformedSection, _) => Err(format!(
+                "this comment is not understood ({shown}); an Up or Down comment needs a line of its own, without unknown options. If you join files, end each one with a line break"
+            )),
+            (Annotation::Unknown | Annotation::MisspelledDown, Section::Up | Section::Down) => {
+                Err(format!(
+                    "this annotation is not understood ({shown}); correct it, or run the file with its migration tool"
+                ))
+            }
+            (Annotation::Substitution, Section::Header | Section::Plain | Section::Up) => {
+                Err(format!(
+                    "environment variables are not substituted ({shown}); run the file with goose, or insert the values and remove this annotation"
+                ))
+            }
+            (Annotation::StatementEnd, Section::Up) => Ok(true),
+            (Annotation::PlainDown, Section::Header | Section::Plain | Section::Up)
+            | (Annotation::MisspelledDown, Section::Header | Section::Plain) => {
+                (self.warn)(&format!(
+                    "{}:{}: \"{shown}\" is an ordinary comment here, so the statements below it are run too; if they revert a migration, remove them",
+                    self.name, self.line
+                ));
+                Ok(false)
+            }
+            _ => Ok(false),
+        }
+    }
+}
+
+impl<R: Read> Read for UpSections<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        // Never wait for a second line: the writer of a pipe may be waiting for the first result.
+        while !self.has_ended
+            && (self.output.is_empty()
+                || self.output.len() < buffer.len() && self.has_buffered_line())
+        {
+            self.advance();
+        }
+        if self.output.is_empty()
+            && let Some(error) = self.error.take()
+        {
+            return Err(error);
+        }
+        self.output.read(buffer)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,108 @@
+//! Which text of a script is run, refused, or warned about.
+
+use std::cell::Cell;
+
+use super::*;
+
+thread_local! {
+    static WARNINGS: Cell<usize> = const { Cell::new(0) };
+}
+
+fn open<R: Read>(source: R, read_ahead: ReadAhead) -> Result<UpSections<R>, Refusal> {
+    UpSections::open(source, "m.sql", read_ahead, |_| WARNINGS.set(WARNINGS.get() + 1))
+}
+
+/// The text to run, whether the script is a migration file, and the number of warnings.
+fn read(script: &str) -> (String, bool, usize) {
+    let sections = open(script.as_bytes(), ReadAhead::Full).unwrap();
+    let is_migration = sections.notice().is_some();
+    (io::read_to_string(sections).unwrap(), is_migration, WARNINGS.take())
+}
+
+#[test]
+fn down_sections_become_empty_lines() {
+    for (script, expected) in [
+        ("/* a\nb */\n-- +goose Up\nA;\n-- +goose Down\nB;", "/* a\nb */\n;\nA;\n;\n"),
+        ("\u{feff}--+goose up\r\nA\r\n --  +goose DOWN\r\nB", ";\nA\r\n;\n"),
+        (
+            "-- migrate:up\nA\n-- migrate:down transaction:false\nB\n-- migrate:up\nC",
+            ";\nA\n;\n\n;\nC",
+        ),
+        ("-- +migrate Up notransaction\n'\n-- +migrate Down\n';", ";\n'\n-- +migrate Down\n';"),
+        ("-- +goose Up\nA\n-- +goose StatementEnd\nB\n\u{feff}-- +goose Up\nC", ";\nA\n;\nB\n;\nC"),
+        (
+            "-- +goose Up\nA; -- it's\n.print it's\n--- +goose Down\nB;",
+            ";\nA; -- it's\n.print it's\n;\n",
+        ),
+        ("-- +goose Up\n-- +goose Down\n-- +goose ENVSUB ON\n-- Down\nB;", ";\n;\n\n\n"),
+        ("-- migrate:up\n-- migrate: add a table\nA;", ";\n-- migrate: add a table\nA;"),
+        ("-- +goose NO TRANSACTION\n-- +goose Up\nA;", "-- +goose NO TRANSACTION\n;\nA;"),
+    ] {
+        assert_eq!(read(script), (expected.to_owned(), true, 0), "{script}");
+        assert_eq!(read(expected), (expected.to_owned(), false, 0), "{expected}");
+    }
+}
+
+#[test]
+fn other_scripts_are_unchanged() {
+    for (script, warnings) in [
+        ("A '\n-- +goose Up\n-- +goose Down\n-- Down\n';", 0),
+        ("/*\n-- +goose Up\n-- +goose Down\n*/ B;", 0),
+        ("-- migrate:upgrade\nA;\n-- +goose StatementEnd\n-- down the hall\nB; -- down", 0),
+        ("-- Up\nA;\n\n-- Down\nB;", 1),
+        ("-- Up Migration\nA;\n--down migration\nB;", 1),
+        ("-- goose Up\nA;\n-- goose Down\nB;", 1),
+    ] {
+        assert_eq!(read(script), (script.to_owned(), false, warnings), "{script}");
+    }
+}
+
+#[test]
+fn uncertain_sections_are_refused_before_the_first_statement() {
+    for (script, line, reason) in [
+        ("A;\n-- +goose Up\nB;\n-- +goose Down\nC;\n", 2, "statements precede"),
+        (".bail on\n-- migrate:up\nB;\n", 2, "statements precede"),
+        ("A;\n-- +goose Down\nC;\n", 2, "does not end an Up section"),
+        ("-- +goose Upp\nA;\n-- +goose Down\nC;\n", 3, "does not end an Up section"),
+        ("-- +goose Up\n-- +goose Down\nA;\n-- +goose Down\n", 4, "does not end an Up section"),
+        ("-- +goose Up\nA;\n-- +goose Down\nB;-- +goose Up\nC;", 4, "a line of its own"),
+        ("-- +goose Up\nA;\n-- +goose Down-- +goose Up\nC;", 3, "a line of its own"),
+        ("-- migrate:up\nA;\n-- migrate:down\n-- none-- migrate:up\nC;", 4, "a line of its own"),
+        ("-- +goose Up\nA; -- +goose Down\nB;", 2, "a line of its own"),
+        ("-- migrate:up lock:true\nA;", 1, "unknown options"),
+        ("-- +goose Up\nA;\n-- +goose Dwon\nB;", 3, "(-- +goose Dwon)"),
+        ("-- +goose Up\nA;\n-- goose Down\nB;", 3, "(-- goose Down)"),
+        ("-- +goose Up\nA;\n-- +goose Down\nB;\n-- goose Up\nC;", 5, "(-- goose Up)"),
+        ("-- +goose Up\nA;\n-- +goose Down\ncan't\n-- +goose Up\nC;", 5, "inside a string"),
+        ("-- +goose Up\nA;\n-- +goose ENVSUB ON\nB;", 3, "ENVSUB ON"),
+        ("-- +goose ENVSUB ON\n-- +goose Up\nB;", 1, "ENVSUB ON"),
+    ] {
+        for read_ahead in [ReadAhead::Full, ReadAhead::Available] {
+            let refusal = open(script.as_bytes(), read_ahead).err().expect(script).to_string();
+            assert!(refusal.starts_with(&format!("m.sql:{line}: ")), "{refusal}");
+            assert!(refusal.contains(reason), "{refusal}");
+        }
+    }
+}
+
+#[test]
+fn a_late_refusal_follows_the_text_before_it() {
+    let before = format!("A '{}';\n", "-- +goose Up ".repeat(ReadAhead::BYTES_MAX / 12));
+    let script = format!("{before}-- +goose Down\nB;\n");
+    let mut text = String::new();
+    let error = open(script.as_bytes(), ReadAhead::Full).unwrap().read_to_string(&mut text);
+    assert!(Refusal::of(&error.unwrap_err()).unwrap().to_string().starts_with("m.sql:2: "));
+    assert!(text == before);
+}
+
+#[test]
+fn a_statement_from_a_pipe_is_returned_before_the_next_one_arrives() {
+    struct Unfinished;
+    impl Read for Unfinished {
+        fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+            panic!("this read would wait");
+        }
+    }
+    let mut sections = open(b"A;\nB".chain(Unfinished), ReadAhead::Available).unwrap();
+    assert_eq!(sections.read(&mut [0; 64]).unwrap(), 3);
+}
