@@ -83,6 +83,13 @@ pub(crate) const FORMAT_8: Release = Release {
     tables: 6,
 };
 
+pub(crate) const FORMAT_9: Release = Release {
+    format: 9,
+    commit: "bdbbae12c21986773d7c2a8a87e434554743094c",
+    port: 4901,
+    tables: 6,
+};
+
 impl Release {
     /// Extracts the stored data into a temporary directory.
     pub(crate) fn data(&self) -> TempDir {

@@ -3,6 +3,8 @@
 //! The stored nodes have their addresses in their membership. Each test therefore runs in a network namespace of its
 //! own, where those ports are always free.
 
+mod downgrades;
+
 use std::{
     fs,
     path::Path,
@@ -18,17 +20,25 @@ use rq_tests::{
 };
 use serde_json::{Value, json};
 
+use self::downgrades::{
+    a_compatible_cluster_is_downgraded, a_compatible_node_is_downgraded,
+    a_compatible_node_stops_after_a_missed_switch,
+};
 use crate::{
     Suite,
     clients::tool,
     isolation::{in_new_network, isolated},
     releases::{
-        FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, Release,
+        FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9,
+        Release,
     },
 };
 
 /// Returns 1 under apply rules 1, which keep the applied index in a table, and 0 under later rules.
 const USES_RULES_1: &str = "SELECT count(*) FROM sqlite_schema WHERE name = 'sqlite_rq_state'";
+
+/// The apply rules of this version.
+const NEWEST_RULES: u64 = 10;
 
 /// The pause between the restarts of a rolling upgrade.
 const RESTART_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,7 +52,6 @@ macro_rules! suite {
 
 pub(super) fn suites() -> Vec<Suite> {
     let need_rqd = || need_tools().and_then(|()| FORMAT_7.rqd().map(drop));
-    let need_rqd_8 = || need_tools().and_then(|()| FORMAT_8.rqd().map(drop));
     let mut suites = suites_before_history();
     suites.extend([
         suite!("format_7", FORMAT_7, a_single_node_opens, need_tools),
@@ -61,6 +70,15 @@ pub(super) fn suites() -> Vec<Suite> {
         ),
         suite!("format_7", FORMAT_7, one_command_upgrades_the_cluster, need_rqd),
         suite!("format_7", FORMAT_7, rolling_upgrade_under_load, need_rqd),
+    ]);
+    suites.extend(suites_with_downgrades());
+    suites
+}
+
+fn suites_with_downgrades() -> Vec<Suite> {
+    let need_rqd_8 = || need_tools().and_then(|()| FORMAT_8.rqd().map(drop));
+    let need_rqd_9 = || need_tools().and_then(|()| FORMAT_9.rqd().map(drop));
+    vec![
         suite!("format_8", FORMAT_8, a_single_node_opens, need_tools),
         suite!("format_8", FORMAT_8, a_stopped_cluster_opens, need_tools),
         suite!("format_8", FORMAT_8, backups_and_archives_restore, need_tools),
@@ -75,8 +93,27 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!("format_8", FORMAT_8, mixed_versions_interoperate, need_rqd_8),
         suite!("format_8", FORMAT_8, one_command_upgrades_the_cluster, need_rqd_8),
         suite!("format_8", FORMAT_8, rolling_upgrade_under_load, need_rqd_8),
-    ]);
-    suites
+        suite!("format_9", FORMAT_9, a_single_node_opens, need_tools),
+        suite!("format_9", FORMAT_9, a_stopped_cluster_opens, need_tools),
+        suite!("format_9", FORMAT_9, backups_and_archives_restore, need_tools),
+        suite!("format_9", FORMAT_9, the_change_stream_continues, need_tools),
+        suite!("format_9", FORMAT_9, recorded_writes_are_undone, need_tools),
+        suite!("format_9", FORMAT_9, recorded_migrations_are_undone, need_tools),
+        suite!("format_9", FORMAT_9, stored_maintenance_continues, need_tools),
+        suite!("format_9", FORMAT_9, watched_databases_restore, need_tools),
+        suite!("format_9", FORMAT_9, a_compatible_node_is_downgraded, need_rqd_9),
+        suite!("format_9", FORMAT_9, a_compatible_node_stops_after_a_missed_switch, need_tools),
+        suite!("format_9", FORMAT_9, a_compatible_cluster_is_downgraded, need_rqd_9),
+        suite!(
+            "format_9",
+            FORMAT_9,
+            the_old_release_refuses_a_database_with_transactions,
+            need_rqd_9
+        ),
+        suite!("format_9", FORMAT_9, mixed_versions_interoperate, need_rqd_9),
+        suite!("format_9", FORMAT_9, one_command_upgrades_the_cluster, need_rqd_9),
+        suite!("format_9", FORMAT_9, rolling_upgrade_under_load, need_rqd_9),
+    ]
 }
 
 fn suites_before_history() -> Vec<Suite> {
@@ -325,6 +362,40 @@ fn recorded_migrations_are_undone(release: &Release) {
     cluster.assert_equal_images();
 }
 
+/// The log has an `ALTER COLUMN`, a cancelled write, and the beginning of a `batch` job.
+fn stored_maintenance_continues(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("maintenance");
+    let mut cluster =
+        start_with_flags(release.port + 60, &data, binaries::rqd(), &["-history-keep=36500d"]);
+    cluster.wait_settled();
+    let node = cluster.node(cluster.wait_leader());
+    let expected: Value =
+        serde_json::from_slice(&fs::read(data.join("expected.json")).unwrap()).unwrap();
+    let assert_results = |node: &Node, state: &str| {
+        for (sql, rows) in expected[state].as_object().unwrap() {
+            assert_eq!(&Value::Array(node.rows(sql)), rows, "{sql} {state}");
+        }
+    };
+    // Runs a command line as the old release has printed it.
+    let run = |line: &str| {
+        let line = format!("\"$0\" {}", line.strip_prefix("rqctl ").unwrap());
+        tool(Command::new("sh").args(["-c", &line]).arg(binaries::rqctl())).unwrap();
+    };
+    assert_results(node, "now");
+    let backups = data.join("backups");
+    tool(rqctl_for(&backups).args(["backup", "verify", "--all"]).arg(&backups)).unwrap();
+    assert_results(&restore(&backups), "now");
+
+    run(&expected["continue"].as_str().unwrap().replace(" --pause=500ms --for=2s", ""));
+    assert_eq!(node.value("SELECT count(*) FROM jobs WHERE n != 1"), 0, "each row is updated once");
+    run(&format!("{} --yes", expected["undo"].as_str().unwrap()));
+    let altered = expected["altered"].as_str().unwrap();
+    run(&format!("rqctl undo {altered} --yes --host {}", node.http_addr()));
+    assert_results(node, "then");
+    cluster.assert_equal_images();
+}
+
 /// The archive of the watcher restores, and continues from another path.
 fn watched_databases_restore(release: &Release) {
     let directory = release.data();
@@ -478,115 +549,6 @@ fn mixed_versions_interoperate(release: &Release) {
     cluster.assert_equal_images();
 }
 
-const STAY_COMPATIBLE: &str = "-stay-compatible=0.7";
-
-/// Whether a statement succeeds that needs newer apply rules than those of 0.7.
-fn alters_columns(node: &Node) -> bool {
-    let response = node.post("/db/execute", r#"["ALTER TABLE trial ALTER COLUMN x TO x INT"]"#);
-    response.status == 200 && !response.text().contains("error")
-}
-
-/// Writes with the new version, while `-stay-compatible` is set on the nodes with these IDs.
-fn try_new_version(node: &Node, ids: &str) {
-    let rqctl = |arguments: &[&str]| {
-        let mut command = Command::new(binaries::rqctl());
-        let output =
-            command.args(["--yes", "--host", node.http_addr()]).args(arguments).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
-    node.execute(r#"["CREATE TABLE trial (x)", "INSERT INTO trial VALUES (1)"]"#);
-    // Without the flag, the members would announce the new rules within this time.
-    thread::sleep(Duration::from_secs(7));
-    assert!(!alters_columns(node));
-    let deletion = node.post("/db/execute", r#"["DELETE FROM trial"]"#);
-    rqctl(&["undo", deletion.header("x-rq-write").unwrap()]);
-    let requests = ["BEGIN CONCURRENT", "INSERT INTO trial VALUES (2)", "COMMIT"]
-        .map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
-    node.post("/v3/pipeline", json!({ "requests": requests }).to_string());
-    node.post("/db/execute?archived=1m", r#"["INSERT INTO trial VALUES (4)"]"#);
-    let status = rqctl(&["status"]);
-    assert!(
-        status.contains(&format!("0.7 remains possible (-stay-compatible on {ids})")),
-        "{status}"
-    );
-}
-
-fn a_compatible_node_is_downgraded(release: &Release) {
-    let directory = release.data();
-    let data = directory.path().join("single");
-    let flags = ["-node-id=1", &archive_flag(&data).unwrap(), STAY_COMPATIBLE];
-    let mut node = Node::builder()
-        .addresses(&address(release.port), &address(release.port + 1))
-        .flags(flags)
-        .directory(&data.join("node-1"))
-        .errors_expected()
-        .start();
-    try_new_version(&node, "1");
-    node.kill();
-    node.use_program(&release.rqd().unwrap());
-    node.restart_with(&flags[..2]);
-    assert_eq!(node.value("SELECT sum(x) FROM trial"), 7);
-    assert!(node.get("/db/history").text().contains("DELETE FROM trial"));
-    assert_archive_continues(release, &node, &data);
-
-    // Without the flag, the node switches, and then refuses the flag.
-    node.kill();
-    node.use_program(binaries::rqd());
-    node.restart();
-    wait_until("the node has switched", || alters_columns(&node));
-    node.kill();
-    node.reconfigure(None, &flags.map(str::to_owned));
-    node.launch_again();
-    assert_eq!(node.process().wait(Duration::from_secs(60)).code(), Some(1));
-    assert!(node.log().contains("Start this node without that flag"), "{}", node.log());
-    node.restart_with(&flags[..2]);
-    assert_eq!(node.value("SELECT sum(x) FROM trial"), 7);
-}
-
-/// The node's own data cannot show that the cluster has switched while the node was down.
-fn a_compatible_node_stops_after_a_missed_switch(release: &Release) {
-    let directory = release.data();
-    let data = directory.path().join("three");
-    let mut cluster =
-        start_with_flags(release.port + 10, &data, binaries::rqd(), &[STAY_COMPATIBLE]);
-    cluster.node(0).execute(r#"["CREATE TABLE trial (x)"]"#);
-    upgrade(&mut cluster, 2);
-    cluster.wait("the third node announces the new rules", || {
-        let mut logs = (0..2).map(|member| cluster.node(member).log());
-        logs.any(|log| log.contains("node 3 now runs a different version")).then_some(())
-    });
-    upgrade(&mut cluster, 1);
-    cluster.stop(2);
-    relaunch(&mut cluster, 0, binaries::rqd(), &[]);
-    wait_until("the cluster has switched", || alters_columns(cluster.node(0)));
-
-    let mut node = Node::builder()
-        .addresses(cluster.http_addr(2), &address(release.port + 15))
-        .flags(["-node-id=3", STAY_COMPATIBLE])
-        .directory(&data.join("node-3"))
-        .errors_expected()
-        .spawn();
-    assert_eq!(node.process().wait(Duration::from_secs(60)).code(), Some(1));
-    assert!(node.log().contains("Start this node without that flag"), "{}", node.log());
-    node.restart_with(&["-node-id=3"]);
-    assert!(alters_columns(&node));
-}
-
-fn a_compatible_cluster_is_downgraded(release: &Release) {
-    let directory = release.data();
-    let data = directory.path().join("three");
-    let mut cluster =
-        start_with_flags(release.port + 10, &data, binaries::rqd(), &[STAY_COMPATIBLE]);
-    try_new_version(cluster.node(cluster.wait_leader()), "1, 2, 3");
-    for member in 0..3 {
-        restart(&mut cluster, member, &release.rqd().unwrap(), &[]);
-        assert_eq!(cluster.node(member).value("SELECT sum(x) FROM trial"), 7);
-    }
-    assert_archive_continues(release, cluster.node(cluster.wait_leader()), &data);
-    cluster.assert_equal_images();
-}
-
 /// `node roll` works without holds, which become available with the last upgraded member.
 fn one_command_upgrades_the_cluster(release: &Release) {
     let directory = release.data();
@@ -616,6 +578,12 @@ fn one_command_upgrades_the_cluster(release: &Release) {
     }
     assert!(roll.wait(Duration::from_secs(120)).success(), "{:?}", roll.stderr());
     assert_eq!(hold(), Some(0));
+}
+
+/// The apply rules with which the database in a node's directory was last written.
+fn stored_rules(directory: &Path) -> u64 {
+    let metadata = fs::read(directory.join("raft/database.json")).unwrap();
+    serde_json::from_slice::<Value>(&metadata).unwrap()["rules"].as_u64().unwrap()
 }
 
 /// Whether a write sees the SQLite of this version, and so runs under its rules.
@@ -813,8 +781,8 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     cluster.node(0).execute(r#"["CREATE TABLE sessions (x)"]"#);
     commit_a_row(&cluster, 0);
     cluster.wait("the old rules still apply", || {
-        let metadata = fs::read_to_string(cluster.directory(1).join("raft/database.json")).ok()?;
-        (uses_new_sqlite(&cluster) && metadata.contains(r#""rules":9"#)).then_some(())
+        (uses_new_sqlite(&cluster) && stored_rules(cluster.directory(1)) == NEWEST_RULES)
+            .then_some(())
     });
     cluster.wait_settled();
     cluster.stop(1);
@@ -824,7 +792,7 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     let mut refusing = Process::start_command(command);
     let status = refusing.wait(Duration::from_secs(60));
     let log = refusing.stderr().join("\n");
-    assert!(!status.success() && log.contains("rules 9"), "{status}: {log}");
+    assert!(!status.success() && log.contains(&format!("rules {NEWEST_RULES}")), "{status}: {log}");
 
     // The attempt has not damaged the member.
     cluster.launch_again(1);
@@ -868,7 +836,7 @@ fn upgrade_all_and_downgrade_the_second(cluster: &mut Cluster, old: &Path) {
 fn relaunch(cluster: &mut Cluster, member: usize, program: &Path, more: &[&str]) {
     cluster.stop(member);
     let mut flags = cluster.node(member).flags().to_vec();
-    let replaced = ["-join", "-bootstrap-expect", "-check-interval", STAY_COMPATIBLE];
+    let replaced = ["-join", "-bootstrap-expect", "-check-interval", "-stay-compatible"];
     flags.retain(|flag| !replaced.iter().any(|name| flag.starts_with(name)));
     flags.extend(more.iter().map(|flag| (*flag).to_owned()));
     cluster.node_mut(member).reconfigure(None, &flags);

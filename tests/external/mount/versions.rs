@@ -5,7 +5,7 @@ use std::fs;
 use rq_tests::{Mount, Node, binaries, cluster::Cluster, wait_until};
 
 use super::{connect, hosts, need_fuse, number, rqctl, shell};
-use crate::releases::{FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, Release};
+use crate::releases::{FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, Release};
 
 pub(super) fn need() -> Result<(), String> {
     need_fuse()?;
@@ -14,7 +14,9 @@ pub(super) fn need() -> Result<(), String> {
 }
 
 pub(super) fn the_stored_cache_catches_up() {
-    [FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8].iter().for_each(assert_cache_catches_up);
+    [FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9]
+        .iter()
+        .for_each(assert_cache_catches_up);
 }
 
 fn assert_cache_catches_up(release: &Release) {
