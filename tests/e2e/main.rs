@@ -176,6 +176,9 @@ mod transaction_tools;
 /// The files of migration tools, in `rqsh`, `load` and `rehearse`.
 mod migration_files;
 
+/// The free pages of the database.
+mod free_pages;
+
 /// `/metrics`, the alert rules and the dashboard.
 mod monitoring;
 

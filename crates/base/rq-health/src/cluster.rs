@@ -286,6 +286,7 @@ impl Member {
             data["applied_index"] = json!(state.applied_index);
             data["behind"] = json!(cluster.lag(self));
             data["database_bytes"] = json!(state.database_bytes);
+            data["free_page_bytes"] = json!(state.free_page_bytes());
             data["free_bytes"] = json!(state.free_bytes);
             data["last_backup_at"] = json!(state.backup_at.map(|at| at.to_string()));
             data["last_verified_at"] = json!(state.verified_at.map(|at| at.to_string()));
@@ -315,6 +316,13 @@ impl MemberStatus {
     /// Why writes are blocked while it is the leader, if they are.
     pub fn blocked_reason(&self) -> Option<&str> {
         Some(&self.impairments.iter().find(|impairment| impairment.blocks_writes)?.message)
+    }
+
+    /// The size of the free pages in its database, if it could read that.
+    pub fn free_page_bytes(&self) -> Option<u64> {
+        let statistics = &self.document["store"]["sqlite3"]["mem_stats"];
+        let page_size = statistics["page_size"].as_u64().filter(|size| *size > 0)?;
+        Some(statistics["freelist_count"].as_u64()?.saturating_mul(page_size))
     }
 
     /// Converts a `/status` document. Fields that rqlite does not report keep their defaults.

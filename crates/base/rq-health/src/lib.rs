@@ -9,6 +9,7 @@ mod catch_up;
 pub mod certificates;
 mod cluster;
 mod drains;
+mod free_pages;
 pub mod history;
 mod impairment;
 pub mod latency;
@@ -23,6 +24,7 @@ mod verdict;
 pub mod warnings;
 
 pub use cluster::{ArchiveState, Cluster, Member, MemberStatus, Votes};
+pub use free_pages::FreePages;
 pub use impairment::{Impairment, ImpairmentKind};
 pub use problem::{Check, Problem, Severity};
 pub use problems::{LAG_ALLOWED, problems};

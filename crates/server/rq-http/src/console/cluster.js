@@ -128,6 +128,7 @@ function nodeStatus({ build, node, store }) {
     ["Applied", `entry ${raft.applied_index.toLocaleString()}, ${raft.fsm_pending.toLocaleString()} waiting`],
     // Unlike the size of the file, this includes the pages that are still in the WAL.
     ["Database", bytes(sqlite3.db_size)],
+    ["Free pages", bytes(sqlite3.mem_stats.freelist_count * sqlite3.mem_stats.page_size)],
     ["Files", `database ${bytes(sqlite3.size)}, WAL ${bytes(sqlite3.wal_size)}, log ${bytes(raft.log_size)}`],
     ["Disk", dir_free === null ? "unknown" : make("span", {}, `${bytes(dir_free)} free `, usage)],
     ["Directory", dir],

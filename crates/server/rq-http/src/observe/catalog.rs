@@ -154,6 +154,8 @@ metrics! {
     // Storage
     DATABASE_BYTES: Gauge "rq_database_bytes"
         "Size of the database file.";
+    DATABASE_FREE_BYTES: Gauge "rq_database_free_bytes"
+        "Size of the free pages in the database, which later writes reuse.";
     WAL_BYTES: Gauge "rq_wal_bytes"
         "Size of the SQLite WAL.";
     LOG_BYTES: Gauge "rq_log_bytes"

@@ -178,6 +178,11 @@ fn transactions(out: &mut Families, node: &Node, status: &Status) {
 fn storage(out: &mut Families, status: &Status) {
     let database = &status.database;
     out.set(catalog::DATABASE_BYTES, database.file_bytes);
+    // The page size is zero if no reader was available.
+    if database.page_size > 0 {
+        let free_bytes = database.freelist_count.saturating_mul(database.page_size);
+        out.set(catalog::DATABASE_FREE_BYTES, free_bytes);
+    }
     out.set(catalog::WAL_BYTES, database.wal_bytes);
     out.set(catalog::LOG_BYTES, status.raft.log_bytes);
     if let Some(free) = status.free_bytes {

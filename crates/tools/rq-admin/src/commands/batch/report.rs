@@ -1,5 +1,6 @@
 //! Reports a plan or a run, with the commands that continue and undo the job.
 
+use rq_health::FreePages;
 use rq_sql::batch::marker;
 use rq_terminal::{
     failure::Failure,
@@ -15,6 +16,7 @@ use super::{
     recorded::RecordedJob,
 };
 use crate::{
+    cluster::{MEMBER_TIMEOUT, survey},
     commands::history::text::{grouped, quantity},
     signals::unless_stopped,
 };
@@ -40,7 +42,7 @@ pub(super) async fn conclude(job: &Job<'_>, result: Result<(), Failure>) -> Resu
     let mut data = json!({
         "job": job.position.job_id(), "table": job.queries.statement.table, "rows": job.rows,
         "batches": job.batches, "unknown_batches": job.unknown_batches, "complete": is_complete,
-        "continue": null, "in_doubt": null, "undo": null, "cannot_undo": null,
+        "continue": null, "in_doubt": null, "undo": null, "cannot_undo": null, "shrink": null,
     });
     if let Some((text, details)) = describe_doubt(job) {
         lines.push(text);
@@ -61,6 +63,12 @@ pub(super) async fn conclude(job: &Job<'_>, result: Result<(), Failure>) -> Resu
             data["cannot_undo"] = json!(reason);
         }
     }
+    if result.is_ok()
+        && let Some((free, command)) = suggest_shrink(job).await
+    {
+        lines.push(format!("{free}. To return that space to the disk: {command}"));
+        data["shrink"] = json!(command);
+    }
     let text = lines.join("\n");
     let mut printed = Ok(());
     if context.global.output != Format::Table || is_complete && result.is_ok() {
@@ -71,6 +79,23 @@ pub(super) async fn conclude(job: &Job<'_>, result: Result<(), Failure>) -> Resu
     result
         .and(printed)
         .map_err(|Failure { exit, message }| Failure::new(exit, format!("{message}\n{text}")))
+}
+
+/// The free pages and the command that returns them, if there are many. Without the permission
+/// `status` there is no suggestion.
+async fn suggest_shrink(job: &Job<'_>) -> Option<(FreePages, String)> {
+    if job.rows == 0 {
+        return None;
+    }
+    let surveying = unless_stopped(survey(&job.connection.client), "the survey was abandoned");
+    let cluster = tokio::time::timeout(MEMBER_TIMEOUT * 2, surveying).await.ok()?.ok()?;
+    let free = FreePages::of(&cluster).filter(FreePages::is_worth_shrinking)?;
+    let command = if job.context.is_in_shell() {
+        ".shrink".to_owned()
+    } else {
+        job.context.command_with_hosts(&["shrink"], job.hosts.clone())
+    };
+    Some((free, command))
 }
 
 fn summary(job: &Job<'_>) -> String {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_client::{Client, Request};
 use rq_health::{
-    ArchiveState, Impairment, ImpairmentKind, Problem, Verdict,
+    ArchiveState, FreePages, Impairment, ImpairmentKind, Problem, Verdict,
     applications::{self, ApplicationStatus},
     latency,
     mounts::{self, Mount},
@@ -28,6 +28,9 @@ use crate::{
 
 /// The refresh interval of `--watch`.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Free pages are mentioned from this size on. JSON always has them.
+const SHOWN_FREE_PAGE_BYTES: u64 = 1_000_000;
 
 /// `status`.
 pub async fn run(context: &Context, args: &Status) -> Result<(), Failure> {
@@ -146,6 +149,7 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
         let (id, path) = (&member.node.id, terminal::printable(replaced_database(member)?));
         Some(format!("\nNode {id} was repaired. Its former database is {path}; delete that file once you have examined it\n"))
     }));
+    text.extend(free_pages_line(cluster));
     text.extend(compatibility_line(cluster));
     for Problem { what, advice, .. } in problems {
         write!(text, "\n! {what}\n  → {advice}\n").expect("writing to a String cannot fail");
@@ -217,6 +221,15 @@ fn member_data(cluster: &Cluster, member: &Member) -> Value {
         data["replaced_database"] = json!(path);
     }
     data
+}
+
+fn free_pages_line(cluster: &Cluster) -> Option<String> {
+    let free = FreePages::of(cluster).filter(|free| free.bytes >= SHOWN_FREE_PAGE_BYTES)?;
+    if free.is_worth_shrinking() {
+        Some(format!("\n{free}. To return that space to the disk: rqctl shrink\n"))
+    } else {
+        Some(format!("\n{free}\n"))
+    }
 }
 
 /// The value of a member's `-stay-compatible`.

@@ -7,7 +7,7 @@ use rq_api::{
     duration::GoDuration,
     status::{VERIFIES_CLIENTS, friendly_bytes},
 };
-use rq_health::{Problem, latency};
+use rq_health::{FreePages, Problem, latency};
 use serde_json::Value;
 
 use crate::{
@@ -90,6 +90,7 @@ pub(super) fn review(cluster: &Cluster, max_age: Duration, now: Timestamp) -> Ve
         findings.extend(certificates(&reports, now));
         findings.extend(backups(&reports, AgeLimit { now, max_age }));
         findings.extend(disk(&reports));
+        findings.extend(FreePages::of(cluster).map(free_pages));
         findings.extend(history(&reports));
         findings.extend(network(cluster));
         findings.extend(uniformity(&reports));
@@ -409,6 +410,15 @@ fn disk(reports: &Reports<'_>) -> Vec<Problem> {
         )
     }));
     findings
+}
+
+fn free_pages(free: FreePages) -> Problem {
+    if free.is_worth_shrinking() {
+        let advice = "to return that space to the disk: rqctl shrink";
+        Problem::new(free.to_string(), advice).rated(Check::Disk, Severity::Note)
+    } else {
+        passed(Check::Disk, free.to_string())
+    }
 }
 
 /// `status` reports the measurements that exceed their limits.
