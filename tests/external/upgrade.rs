@@ -583,7 +583,8 @@ fn one_command_upgrades_the_cluster(release: &Release) {
 /// The apply rules with which the database in a node's directory was last written.
 fn stored_rules(directory: &Path) -> u64 {
     let metadata = fs::read(directory.join("raft/database.json")).unwrap();
-    serde_json::from_slice::<Value>(&metadata).unwrap()["rules"].as_u64().unwrap()
+    let metadata: Value = serde_json::from_slice(&metadata).unwrap();
+    metadata["stretches"].as_array().unwrap().last().unwrap()["rules"].as_u64().unwrap()
 }
 
 /// Whether a write sees the SQLite of this version, and so runs under its rules.
@@ -781,7 +782,7 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     cluster.node(0).execute(r#"["CREATE TABLE sessions (x)"]"#);
     commit_a_row(&cluster, 0);
     cluster.wait("the old rules still apply", || {
-        (uses_new_sqlite(&cluster) && stored_rules(cluster.directory(1)) == NEWEST_RULES)
+        (uses_new_sqlite(&cluster) && stored_rules(&cluster.directory(1)) == NEWEST_RULES)
             .then_some(())
     });
     cluster.wait_settled();

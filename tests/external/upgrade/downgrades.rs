@@ -130,7 +130,7 @@ pub(super) fn a_compatible_node_stops_after_a_missed_switch(release: &Release) {
     upgrade(&mut cluster, 1);
     cluster.stop(2);
     relaunch(&mut cluster, 0, binaries::rqd(), &[]);
-    wait_until("the cluster has switched", || has_switched(cluster.node(0), cluster.directory(0)));
+    wait_until("the cluster has switched", || has_switched(cluster.node(0), &cluster.directory(0)));
 
     let mut node = Node::builder()
         .addresses(cluster.http_addr(2), &address(release.port + 15))
@@ -150,7 +150,7 @@ pub(super) fn a_compatible_cluster_is_downgraded(release: &Release) {
     let flags = [NO_STEP_LIMIT, &stay_compatible(release)];
     let mut cluster = start_with_flags(release.port + 10, &data, binaries::rqd(), &flags);
     let leader = cluster.wait_leader();
-    try_new_version(release, cluster.node(leader), cluster.directory(leader), "1, 2, 3");
+    try_new_version(release, cluster.node(leader), &cluster.directory(leader), "1, 2, 3");
     for member in 0..3 {
         restart(&mut cluster, member, &release.rqd().unwrap(), &[]);
         assert_eq!(cluster.node(member).value("SELECT sum(x) FROM trial"), 7);

@@ -49,7 +49,7 @@ impl fmt::Display for FreePages {
 }
 
 fn supports_shrink(state: &MemberStatus) -> bool {
-    state.release >= Release::parse("0.9.0")
+    state.release >= Some(Release::new(0, 9))
         && !state.document["setup"]["stay-compatible"].is_string()
 }
 
