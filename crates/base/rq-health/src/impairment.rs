@@ -84,7 +84,10 @@ impl Impairment {
 
     /// Whether the member rejects writes while it is the leader.
     pub(crate) fn refuses_writes(&self) -> bool {
-        matches!(self.kind, ImpairmentKind::DiskFull | ImpairmentKind::LogWaits)
+        matches!(
+            self.kind,
+            ImpairmentKind::DiskFull | ImpairmentKind::LogWaits | ImpairmentKind::ApplyStalled
+        )
     }
 
     /// The message without the remedy.

@@ -161,6 +161,7 @@ mod tests {
             ("log_waits", "runbook full-disk"),
             ("wal_held", "end that program's read transaction"),
             ("apply_stalled", "cannot tolerate"),
+            ("apply_stalled", "Writes are refused"),
             ("of_a_later_release", "see its log"),
         ] {
             for message in ["reworded", "the WAL of the archive's backup must be restarted"] {
@@ -210,6 +211,7 @@ mod tests {
             ),
             ("3", "store.impairments", json!([rq_api::status::UPGRADING]), "runbook upgrade"),
             ("3", "store.impairments", json!([NOT_APPLIED]), "cannot tolerate"),
+            ("3", "store.impairments", json!([NOT_APPLIED]), "Available, with problems"),
             ("3", "store.raft.applied_index", json!(3999), "1001 entries behind"),
             ("3", "store.raft.applied_index", json!(4000), "All is well"),
             ("13", "http.warnings", json!(["a"]), "a (on 1, 3)"),
