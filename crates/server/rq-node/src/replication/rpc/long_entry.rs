@@ -30,7 +30,7 @@ pub(crate) struct EntryReport {
     /// From the leader: the Raft IDs of the members that cannot have the entry.
     #[prost(fixed64, repeated, tag = "6")]
     pub(crate) members_without: Vec<u64>,
-    /// Whether `-stay-compatible` forbids cancelling the entry.
+    /// Whether `-stay-compatible` forbids cancelling the entry, and reading past it.
     #[prost(bool, tag = "7")]
     pub(crate) stays_compatible: bool,
 }

@@ -17,7 +17,8 @@
 //!    treats it as any linearizable read. So later entries and their deciders need no rule here.
 //! 7. The read lease of a mount uses the same round.
 //! 8. Strong reads and the write lock never pass an entry. A client uses those to learn the outcome
-//!    of a write that is still running.
+//!    of a write that is still running. Clients of 0.7 use a linearizable read for that, so no read
+//!    passes while a member runs with `-stay-compatible 0.7`.
 //!
 //! `testing/scenarios/scripted/long_reads.rs` tests each rule.
 
@@ -139,6 +140,9 @@ impl Passing {
             let Ok(report) = response else { continue };
             if report.applied_index >= index && decider.raft_id != self.base.identity.raft_id {
                 return RoundResult::FinishedOn(consensus::member(&decider.peer, decider.voter));
+            }
+            if report.stays_compatible {
+                return RoundResult::Unknown;
             }
             if report.is_before(index) {
                 missing.retain(|id| *id != decider.raft_id && !report.members_without.contains(id));

@@ -112,6 +112,26 @@ fn a_cancel_that_cannot_succeed_interrupts_nobody() {
 }
 
 #[test]
+fn reads_pass_a_long_write_unless_the_members_stay_compatible_with_0_7() {
+    for (release, expected) in [("0.7", None), ("0.8", Some(false))] {
+        let adjust = move |options: &mut crate::Options| {
+            options.snapshots.entries = 1_000_000;
+            options.compatible_with = release.parse().ok();
+        };
+        of_three_with(adjust, &async |story| {
+            seconds(1).await;
+            let (_, write) = story.begin_long_write(0).await;
+            for position in 0..3 {
+                let seen = story.sees_long_write(position, crate::Level::Linearizable).await;
+                assert_eq!(seen, expected, "{release}, node {position}");
+            }
+            story.finish_long_write(0..3).await;
+            assert_eq!(write.await.unwrap(), Ok(()));
+        });
+    }
+}
+
+#[test]
 fn no_write_is_cancelled_while_the_members_stay_compatible() {
     let adjust = |options: &mut crate::Options| {
         options.snapshots.entries = 1_000_000;
