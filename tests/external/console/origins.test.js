@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, request } from "node:http";
 import { test } from "node:test";
 import { run, useBrowser } from "./fixture.js";
 import { startCluster } from "./nodes.js";
@@ -57,3 +57,37 @@ for (const allowsStudio of [false, true]) {
     assert.deepEqual(tables, allowsStudio ? ["by_console", "by_studio"] : ["by_console"]);
   });
 }
+
+test("the console works behind a proxy that replaces Host, and a foreign page cannot imitate it", async (t) => {
+  const { nodes, end } = await startCluster([]);
+  t.after(end);
+  // The default of nginx: `Host` is the node's address, and no header names the browser's.
+  const proxy = createServer((incoming, outgoing) => {
+    if (incoming.url === "/page") {
+      outgoing.setHeader("Content-Type", "text/html").end("<p>page");
+      return;
+    }
+    const options = { method: incoming.method, headers: { ...incoming.headers, host: nodes[0].address } };
+    const passed = request(`http://${nodes[0].address}${incoming.url}`, options, (response) => {
+      response.pipe(outgoing.writeHead(response.statusCode ?? 502, response.headers));
+    });
+    incoming.pipe(passed.on("error", () => outgoing.destroy()));
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => proxy.closeAllConnections() ?? proxy.close());
+  const { port } = /** @type {import("node:net").AddressInfo} */ (proxy.address());
+  const node = `http://db.test:${port}`;
+
+  const { page: foreign } = await visit(`http://other.test:${port}/page`);
+  assert.deepEqual(await createFrom(foreign, node, "by_other"), [403]);
+  await foreign.evaluate(async (url) => {
+    const options = { method: "POST", headers: { "X-Rq-Console": "1" }, body: "CREATE TABLE by_imitation (a)" };
+    await Promise.allSettled([fetch(url, options), fetch(url, { ...options, mode: "no-cors" })]);
+  }, `${node}/db/execute`);
+
+  const { page, faults } = await visit(`${node}/console/#sql`);
+  await run(page, "CREATE TABLE by_console (a)");
+  assert.deepEqual(faults, []);
+  const response = await fetch(`http://${nodes[0].address}/db/query?q=SELECT name FROM sqlite_schema`);
+  assert.deepEqual((await response.json()).results[0].values.flat(), ["by_console"]);
+});

@@ -35,10 +35,11 @@ export class Failure extends Error {
 }
 
 /**
- * Headers of every request. With this one, a 401 response does not make the browser prompt for a password again.
+ * Headers of every request. With the first, a 401 response does not make the browser prompt for a password again. The
+ * second shows that a request comes from the node's own origin, even if a proxy has replaced `Host`.
  * @type {Record<string, string>}
  */
-export const HEADERS = { "X-Requested-With": "rq-console" };
+export const HEADERS = { "X-Requested-With": "rq-console", "X-Rq-Console": "1" };
 
 /**
  * Sends a request, and returns the response if it is successful.

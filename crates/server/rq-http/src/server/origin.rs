@@ -27,6 +27,11 @@ pub(super) fn is_permitted(head: &Parts, allowed_origin: Option<&str>) -> bool {
     {
         return true;
     }
+    // The console marks its requests, because a proxy may hide the browser's host. Only a page of
+    // the same origin can send this header, because no preflight allows it.
+    if site.is_none() && header("x-rq-console").is_some() {
+        return true;
+    }
     // HTTP/2 has the host in the URI. A page cannot set `X-Forwarded-Host`, because no preflight
     // allows that header. In a chain of proxies, the first value is the browser's.
     let hosts = [
@@ -68,6 +73,11 @@ mod tests {
             ("host=db origin=http://proxy:81 x-forwarded-host=proxy:81,inner", None, true),
             ("host=db origin=https://studio sec-fetch-site=cross-site", studio, true),
             ("host=db origin=null", Some("*"), true),
+            ("host=db origin=http://proxy:81 x-rq-console=1", None, true),
+            ("host=db origin=http://proxy:81 x-requested-with=rq-console", None, false),
+            ("host=db origin=https://other sec-fetch-site=cross-site x-rq-console=1", None, false),
+            ("host=db origin=https://a.db sec-fetch-site=same-site x-rq-console=1", None, false),
+            ("host=db sec-fetch-site=cross-site x-rq-console=1", None, false),
             ("host=db origin=null", studio, false),
             ("host=db origin=http://studio", studio, false),
             ("host=db origin=https://studio.other", studio, false),
