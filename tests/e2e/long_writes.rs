@@ -79,6 +79,37 @@ fn reads_continue_and_writes_know_their_outcome_until_an_operator_cancels() {
 }
 
 #[test]
+fn the_shell_a_backup_and_a_roll_outlast_the_default_timeouts() {
+    let (cluster, mut desk) = (Cluster::builder(3).flags(NO_STEP_LIMIT).start(), Desk::new());
+    let member = cluster.a_follower();
+    let (leader, follower) = (cluster.node(cluster.wait_leader()), cluster.node(member));
+    desk.connect(follower);
+    leader.execute(TABLES);
+    let start = |program, line: &[&str]| {
+        Process::start(program, &[&["--host", follower.http_addr()], line].concat())
+    };
+    let mut shell = start(binaries::rqsh(), &["-c", ENDLESS]);
+    let index = running_write(leader);
+    let mut backup = start(binaries::rqctl(), &["backup", "create", &desk.name("copy.sqlite")]);
+    let roll_line = format!("node roll --yes --within 5m --only {} -- false", Cluster::id(member));
+    let mut roll = start(binaries::rqctl(), &roll_line.split(' ').collect::<Vec<_>>());
+    let limited = leader.get("/db/backup?timeout=2s").text();
+    assert!(limited.contains(&format!("a long write (log entry {index})")), "{limited}");
+
+    // The default timeout of a request is 30 seconds.
+    thread::sleep(Duration::from_secs(31));
+    for process in [&mut shell, &mut backup, &mut roll] {
+        assert_eq!(process.try_wait(), None, "{:?}", process.stderr());
+    }
+    cancel(leader, &index);
+    assert!(backup.wait(Duration::from_secs(60)).success(), "{:?}", backup.stderr());
+    wait_until("the shell has the outcome", || shell.stderr().concat().contains("not done"));
+    wait_until("the roll runs its command", || roll.stderr().concat().contains("running false"));
+    roll.wait(Duration::from_secs(60));
+    wait_until("no drain remains", || desk.run("rqctl status").1.contains("All is well"));
+}
+
+#[test]
 fn a_snapshot_that_waits_for_a_long_write_is_not_a_failure() {
     let snapshots = ["-raft-snap", "1", "-raft-snap-int", "2s"];
     let node = Node::builder().flags(NO_STEP_LIMIT).flags(snapshots).start();

@@ -369,6 +369,11 @@ impl Connection {
         if call.is_export {
             client = client.with_header(headers::EXPORT, "1");
         }
+        if call.effect == Effect::Write {
+            // A node sends nothing while a write runs.
+            let timeout = call.params.timeout.positive().unwrap_or_default();
+            client = client.with_silence_limit(timeout.saturating_add(PROBE_TIMEOUT));
+        }
         loop {
             let host = self.client.preferred_host();
             let mut sent =

@@ -1,5 +1,7 @@
 //! Sends statements to the read or write endpoint and prints their results.
 
+use std::time::Duration;
+
 use rq_api::{
     error::Code,
     params::{Level, Params},
@@ -22,6 +24,10 @@ use crate::{
 
 /// rqlite's error for a write sent to the read endpoint.
 const READ_ONLY_ERROR: &str = "attempt to change database via query operation";
+
+/// How long a follower waits for the leader's response to a write, unless `--timeout` is longer.
+/// The node's default would turn every long write into an unknown outcome.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(3600);
 
 impl Shell {
     /// Runs a statement immediately at a read level, outside any open transaction.
@@ -122,8 +128,11 @@ impl Shell {
         let is_stopped = || connection.is_interrupted();
         let mut presenter = Presenter::new(&style, &mut self.target, &is_stopped);
         let statements = [settings.as_slice(), call.statements].concat();
-        let response =
-            connection.run(&Call { statements: &statements, ..call.clone() }, &mut presenter);
+        let mut sent = Call { statements: &statements, ..call.clone() };
+        if call.effect == Effect::Write {
+            sent.params.timeout = self.access.total.unwrap_or_default().max(WRITE_TIMEOUT).into();
+        }
+        let response = connection.run(&sent, &mut presenter);
         let Presenter {
             mut ended,
             saved,

@@ -43,7 +43,15 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
     let Some(reservation) = node.admit_backup() else {
         return error::overloaded("too much memory is in use for other backups; try again later");
     };
-    match node.backup(form, params.noleader, call.timeout()).await {
+    let made = loop {
+        match node.backup(form, params.noleader, call.timeout()).await {
+            // Only a timeout that the client has chosen ends the wait for a long write.
+            Err(CopyError::Node(Error::BehindLongWrite { .. }))
+                if params.timeout == params::TIMEOUT => {}
+            made => break made,
+        }
+    };
+    match made {
         Ok(copy) => {
             call.service.metrics.backups_made.increment();
             call.service.last_backup_ms.store(copy.made_at_ms, Ordering::Relaxed);

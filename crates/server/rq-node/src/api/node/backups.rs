@@ -27,6 +27,9 @@ impl Node {
             Err(error) if error.is_out_of_space() && form != CopyForm::Vacuumed => {
                 self.inner().serving.reads.state.copier.live_backup(form).await?.ok_or(error)
             }
+            Err(CopyError::Node(error)) => {
+                Err(self.inner().serving.transactions.explain_timeout(error).into())
+            }
             copied => copied.map(Backup::from),
         }
     }

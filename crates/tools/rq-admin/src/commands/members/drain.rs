@@ -5,6 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use rq_api::membership::{HOLD_MS_MAX, MemberAction};
 use rq_client::Client;
+use rq_health::ImpairmentKind;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::WaitIndicator,
@@ -45,6 +46,7 @@ pub(super) enum Hold {
 }
 
 /// Which node to drain, and how.
+#[derive(Clone, Copy)]
 pub(super) struct DrainRequest<'a> {
     pub(super) name: &'a str,
     pub(super) hold: Hold,
@@ -175,18 +177,31 @@ async fn queue(
     request: &DrainRequest<'_>,
 ) -> Result<Admission, Failure> {
     let end = Instant::now() + request.within;
-    let mut last_reason = String::new();
+    let (mut last_reason, mut request, mut is_in_doubt) = (String::new(), *request, false);
     loop {
         let admission =
-            until_current(client, async |rated| admit(context, client, rated, request).await).await;
+            until_current(client, async |rated| admit(context, client, rated, &request).await)
+                .await;
         let reason = match admission {
             _ if !request.waits || context.global.dry_run => return admission,
             Ok(Admission::Blocked(reason)) => reason,
             // The host itself may be restarting.
             Err(Failure { exit: Exit::NotReady | Exit::Unreachable, message }) => message,
+            // The drain may wait in the log behind a long write. Repeating it does no harm.
+            Err(Failure { exit: Exit::OutcomeUnknown, .. }) => {
+                if let Hold::ForRoll { takes_over, .. } = &mut request.hold {
+                    *takes_over = true;
+                }
+                is_in_doubt = true;
+                "the leader has not confirmed the drain".to_owned()
+            }
             _ => return admission,
         };
         if Instant::now() >= end {
+            if is_in_doubt {
+                let resume = context.command(&["node", "resume", request.name]);
+                terminal::warn(&format!("the drain may still take effect; to end it: {resume}"));
+            }
             return Err(Failure::new(
                 Exit::TimedOut,
                 format!("do not stop node {} yet: {reason}", request.name),
@@ -258,6 +273,11 @@ fn obstacle(cluster: &Cluster, request: &DrainRequest<'_>) -> Option<String> {
              resume {}",
             crate::command_line(&[name])
         ));
+    }
+    let leader = cluster.leader().and_then(|leader| leader.state.as_ref().ok());
+    let mut impairments = leader.iter().flat_map(|state| &state.impairments);
+    if request.waits && impairments.any(|it| it.kind == ImpairmentKind::SlowEntry) {
+        return Some("a long write is running; see rqctl query list".to_owned());
     }
     missing_quorum(cluster, name)
 }
