@@ -9,7 +9,10 @@ use rq_text::peer::{PeerErrorKind, PeerFailure};
 
 use serde_json::{Value, json};
 
-use crate::{Impairment, ImpairmentKind};
+use crate::{
+    Impairment, ImpairmentKind,
+    store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
+};
 
 /// The members of a cluster.
 #[derive(Clone, Debug)]
@@ -405,8 +408,8 @@ fn service_errors(status: &Status) -> Vec<Impairment> {
     let archive_access = access_error(&archive.other).filter(|_| archive.error.is_none());
     let backup_access = access_error(&backups.other).filter(|_| backups.last_error.is_none());
     let errors = [
-        (StoreFailing, "the archive is inaccessible", archive_access),
-        (StoreFailing, "the store of the automatic backups is inaccessible", backup_access),
+        (StoreFailing, ARCHIVE_INACCESSIBLE, archive_access),
+        (StoreFailing, BACKUPS_INACCESSIBLE, backup_access),
         (
             ArchiveDamaged,
             "the archive was emptied, and its earlier restore points are lost",
@@ -417,9 +420,9 @@ fn service_errors(status: &Status) -> Vec<Impairment> {
             "the cluster was rolled back, and earlier restore points contain writes that it lacks",
             went_back,
         ),
-        (StoreFailing, "the last automatic backup failed", backups.last_error),
+        (StoreFailing, BACKUP_FAILED, backups.last_error),
         // An archive of another cluster is reported with a comparison instead.
-        (StoreFailing, "archiving is failing", archive.error.filter(|_| !is_foreign)),
+        (StoreFailing, ARCHIVING_FAILS, archive.error.filter(|_| !is_foreign)),
         (StoreFailing, "archive snapshots are failing", archive.snapshot_error),
         (StoreFailing, "archive pruning is failing", archive.upkeep_error),
         (ArchiveDamaged, "archive files are missing or damaged", archive.lost.into_iter().next()),

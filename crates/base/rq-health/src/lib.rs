@@ -19,6 +19,7 @@ mod problem;
 mod problems;
 mod remedies;
 mod settings;
+pub mod store_failures;
 mod unreachable;
 mod verdict;
 pub mod warnings;

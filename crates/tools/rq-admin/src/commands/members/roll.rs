@@ -326,7 +326,8 @@ impl Rollout<'_> {
         }
         let mut findings = roll_findings::collect(self.client, &cluster).await;
         findings.retain(|finding| self.baseline.is_worsened_by(finding));
-        findings.extend(roll_findings::unverified_stores(member));
+        let unverified = roll_findings::unverified_stores(member).into_iter();
+        findings.extend(unverified.filter(|finding| !self.baseline.explains(finding)));
         findings.retain(|finding| !is_accepted(finding.kind));
         if findings.is_empty() { Ok(cluster) } else { Err(worsened(id, &findings)) }
     }

@@ -22,7 +22,7 @@ pub(super) struct Baseline(BTreeSet<String>);
 
 impl Baseline {
     pub(super) fn of(findings: &[Finding]) -> Self {
-        Self(findings.iter().map(fingerprint).collect())
+        Self(findings.iter().map(|finding| fingerprint(&finding.identity)).collect())
     }
 
     /// Parses the value of `--baseline`.
@@ -39,10 +39,15 @@ impl Baseline {
 
     /// Whether a finding makes the cluster worse. No state of a node is worse than being down.
     pub(super) fn is_worsened_by(&self, finding: &Finding) -> bool {
-        let existed = |finding: &Finding| self.0.contains(&fingerprint(finding));
+        let existed = |finding: &Finding| self.0.contains(&fingerprint(&finding.identity));
         let was_down =
             finding.node.as_ref().is_some_and(|id| existed(&Finding::without_status(id)));
-        !existed(finding) && !was_down
+        !existed(finding) && !was_down && !self.explains(finding)
+    }
+
+    /// Whether the cause of a finding existed before the roll.
+    pub(super) fn explains(&self, finding: &Finding) -> bool {
+        finding.cause.is_some_and(|cause| self.0.contains(&fingerprint(cause)))
     }
 }
 
@@ -53,9 +58,9 @@ impl fmt::Display for Baseline {
 }
 
 /// Another build of `rqctl` may compute other fingerprints, which only makes its roll stop.
-fn fingerprint(finding: &Finding) -> String {
+fn fingerprint(identity: &str) -> String {
     let mut hasher = DefaultHasher::new();
-    hasher.write(finding.identity.as_bytes());
+    hasher.write(identity.as_bytes());
     format!("{:016x}", hasher.finish())[..FINGERPRINT_DIGITS].to_owned()
 }
 
@@ -64,7 +69,10 @@ mod tests {
     use std::time::Duration;
 
     use rq_api::nodes::{Contact, Node};
-    use rq_health::{Cluster, Impairment, ImpairmentKind, Member, MemberStatus};
+    use rq_health::{
+        Cluster, Impairment, ImpairmentKind, Member, MemberStatus,
+        store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUPS_INACCESSIBLE},
+    };
 
     use super::{super::roll_findings::from_status, *};
 
@@ -117,6 +125,26 @@ mod tests {
             let findings = findings(change);
             let new = findings.iter().find(|finding| baseline.is_worsened_by(finding));
             assert_eq!(new.map(|finding| finding.kind), kind, "{findings:?}");
+        }
+    }
+
+    #[test]
+    fn a_store_that_failed_for_the_leader_may_fail_for_a_restarted_node() {
+        fn fail(state: &mut MemberStatus, subject: &str) {
+            let (kind, message) = (ImpairmentKind::StoreFailing, format!("{subject}: cause"));
+            state.impairments.push(Impairment { kind, message, ..Impairment::default() });
+        }
+        let archiving: Change = |states| fail(&mut states[0], ARCHIVING_FAILS);
+        let archive_access: Change = |states| fail(&mut states[2], ARCHIVE_INACCESSIBLE);
+        let backup_access: Change = |states| fail(&mut states[2], BACKUPS_INACCESSIBLE);
+        for (before, after, is_worse) in [
+            (archiving, archive_access, false),
+            (archiving, backup_access, true),
+            (archive_access, archiving, true),
+        ] {
+            let (baseline, after) = (Baseline::of(&findings(before)), findings(after));
+            let new = after.iter().find(|finding| baseline.is_worsened_by(finding));
+            assert_eq!(new.is_some(), is_worse, "{new:?}");
         }
     }
 

@@ -5,7 +5,10 @@
 
 use futures_util::future::join_all;
 use rq_client::{Client, Host};
-use rq_health::{Check, Impairment, ImpairmentKind, Problem};
+use rq_health::{
+    Check, Impairment, ImpairmentKind, Problem,
+    store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
+};
 use tokio::time::timeout;
 
 use crate::{
@@ -27,15 +30,27 @@ pub(super) struct Finding {
     /// Stays the same for as long as the fact holds, unlike the message.
     pub(super) identity: String,
     pub(super) message: String,
+    /// The identity of a finding that explains this one, if it existed before the roll.
+    pub(super) cause: Option<&'static str>,
 }
 
 impl Finding {
     fn of_cluster(kind: &'static str, identity: &str, message: String) -> Self {
-        Self { kind, node: None, identity: identity.to_owned(), message }
+        Self { kind, node: None, identity: identity.to_owned(), message, cause: None }
     }
 
     fn of_node(kind: &'static str, id: &str, identity: &str, message: String) -> Self {
-        Self { kind, node: Some(id.to_owned()), identity: format!("{id}: {identity}"), message }
+        Self {
+            kind,
+            node: Some(id.to_owned()),
+            identity: format!("{id}: {identity}"),
+            message,
+            cause: None,
+        }
+    }
+
+    fn caused_by(self, cause: Option<&'static str>) -> Self {
+        Self { cause, ..self }
     }
 
     /// The fact that nothing else is known about a node.
@@ -85,10 +100,12 @@ async fn probe(client: &Client, host: Host) -> Result<(), String> {
 pub(super) fn unverified_stores(member: &Member) -> Vec<Finding> {
     let (id, mut findings) = (&member.node.id, Vec::new());
     let Ok(state) = &member.state else { return findings };
-    for (key, flag) in [("archive", "-archive"), ("auto_backups", "-auto-backup")] {
+    for (key, flag, cause) in
+        [("archive", "-archive", ARCHIVING_FAILS), ("auto_backups", "-auto-backup", BACKUP_FAILED)]
+    {
         if state.document[key]["access_verified"] == false {
             let message = format!("node {id} has not reached the store of {flag}");
-            findings.push(Finding::of_node(Roll::STORES, id, key, message));
+            findings.push(Finding::of_node(Roll::STORES, id, key, message).caused_by(Some(cause)));
         }
     }
     findings
@@ -138,7 +155,8 @@ fn of_member(member: &Member) -> Vec<Finding> {
     }
     if member.is_leader() && state.document["archive"]["writing"] == false {
         let message = format!("node {id} is the leader, but does not write the archive");
-        findings.push(Finding::of_cluster(Roll::STORES, "not archiving", message));
+        let finding = Finding::of_cluster(Roll::STORES, "not archiving", message);
+        findings.push(finding.caused_by(Some(ARCHIVING_FAILS)));
     }
     findings
 }
@@ -149,7 +167,15 @@ fn of_impairment(id: &str, Impairment { kind, message, .. }: &Impairment) -> Opt
     Some(match kind {
         ImpairmentKind::Upgrading => return None,
         // These appear on other nodes when leadership moves.
-        ImpairmentKind::StoreFailing => Finding::of_cluster(Roll::STORES, subject, message),
+        ImpairmentKind::StoreFailing => {
+            // A restarted follower checks its stores, and so finds what the leader already reports.
+            let cause = match subject {
+                ARCHIVE_INACCESSIBLE => Some(ARCHIVING_FAILS),
+                BACKUPS_INACCESSIBLE => Some(BACKUP_FAILED),
+                _ => None,
+            };
+            Finding::of_cluster(Roll::STORES, subject, message).caused_by(cause)
+        }
         ImpairmentKind::ArchiveDamaged | ImpairmentKind::RolledBack => {
             Finding::of_cluster(Check::Backups.name(), subject, message)
         }
