@@ -158,6 +158,18 @@ fn a_batch_notices_what_has_changed_since_its_search() {
 }
 
 #[test]
+fn a_job_continues_after_a_hangup() {
+    let (node, host, held) = start_behind_proxy();
+    create_table(&node, KEYED, 40);
+    let job = start_job(&host, &[UPDATE]);
+    let mut write = held.recv_timeout(TIMEOUT).unwrap();
+    job.signal(Signal::HUP);
+    write.forward();
+    finish(job, 0);
+    assert_eq!(updated_once(&node), 40);
+}
+
+#[test]
 fn ctrl_c_waits_for_the_running_batch() {
     let (node, host, held) = start_behind_proxy();
     let desk = create_table(&node, KEYED, 40);

@@ -20,6 +20,13 @@ pub async fn unless_stopped<T>(
     }
 }
 
+/// Lets the process continue if its terminal closes, as under `nohup`. A job whose position is only
+/// in memory could not be continued otherwise, and nobody would see the command that it prints.
+pub fn ignore_hangups() {
+    // The handler outlives this listener.
+    drop(unix::signal(SignalKind::hangup()));
+}
+
 /// Waits for Ctrl-C or SIGTERM, and returns the corresponding failure.
 pub async fn stopped() -> Failure {
     let (exit, name) = signal().await;

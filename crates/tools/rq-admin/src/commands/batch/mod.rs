@@ -30,7 +30,7 @@ use crate::{
     backup::catalog,
     cli::Batch,
     commands::cron::{self, JobOutput},
-    signals::unless_stopped,
+    signals::{ignore_hangups, unless_stopped},
 };
 
 const GAUGES: [(&str, &str); 3] = [
@@ -69,6 +69,7 @@ async fn plan_and_run(context: &Context, args: &Batch) -> Result<JobOutput, Fail
     if plan.position.range.is_some() {
         confirm(context, &plan)?;
     }
+    ignore_hangups();
     let progress = Progress::of_rows("batch", plan.rows, context.progress());
     let mut job = Job::new(context, args, connection, plan);
     let result = Box::pin(job.run(progress)).await;
