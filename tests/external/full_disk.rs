@@ -299,7 +299,7 @@ fn large_write() {
     let response = node.try_connect().unwrap().request(&request).unwrap();
     let text = response.text();
     assert!(
-        response.status == 200 && text.contains("would add more than"),
+        response.status == 200 && text.contains("would write more than"),
         "{} {text}",
         response.status
     );

@@ -45,7 +45,6 @@ mod cron_backups;
 
 /// A working directory for command lines.
 #[path = "../e2e/desk.rs"]
-#[expect(dead_code, reason = "the other tier uses more of it")]
 mod desk;
 
 #[path = "../e2e/backup_search.rs"]
@@ -69,6 +68,9 @@ mod sql_equal;
 
 /// A file system that fills up and is freed.
 mod full_disk;
+
+/// A cluster on small disks.
+mod full_cluster;
 
 /// A container with little memory.
 mod small_memory;
@@ -154,6 +156,7 @@ fn main() -> ExitCode {
         chinook::suites(),
         sql_equal::suites(),
         full_disk::suites(),
+        full_cluster::suites(),
         small_memory::suites(),
         https::suites(),
         tls_matrix::suites(),

@@ -18,7 +18,7 @@ use rq_tests::{
     cluster::{Caller, Cluster, NaiveLoad, Stream, StreamError},
     wait_until,
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use self::downgrades::{
     a_compatible_cluster_is_downgraded, a_compatible_node_is_downgraded,

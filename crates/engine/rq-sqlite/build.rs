@@ -67,6 +67,8 @@ fn main() {
     println!("cargo::rerun-if-changed=src/ids.c");
     println!("cargo::rerun-if-changed=src/pages.c");
     println!("cargo::rerun-if-changed=src/searches.c");
+    println!("cargo::rerun-if-changed=src/space.h");
+    println!("cargo::rerun-if-changed=src/space.c");
     println!("cargo::rerun-if-changed=src/wal_io.h");
     println!("cargo::rerun-if-changed=src/wal_io.c");
     println!("cargo::rerun-if-changed=build.rs");

@@ -202,7 +202,7 @@ pub struct OwnFlags {
     /// changes are merged into one restore point when it returns
     #[arg(long, value_name = "size", default_value = "1GiB", value_parser = parse_size)]
     pub limit_archive_bytes: u64,
-    /// Minimum free space on the data directory's file system. Below it, writes get 507 and reads continue
+    /// Minimum free space on the data directory's file system. If the leader or a majority is below it, writes get 507, except DELETE, DROP and rqctl shrink; reads continue
     #[arg(long, value_name = "size", default_value = "64MiB", value_parser = parse_size)]
     pub limit_free_space: u64,
     /// Maximum size of the SQLite WAL. The oldest queries are then cancelled, and writes that outpace the

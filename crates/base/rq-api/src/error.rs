@@ -102,7 +102,7 @@ codes! {
     StaleRead "stale_read" 200 NotDone true
         "The data of this node is older than the read allows."
     DiskFull "disk_full" 507 NotDone true
-        "Free space is below the configured minimum. Reads continue; writes are accepted again when there is space."
+        "Free space is below the configured minimum. Reads and deletions continue; other writes are accepted again when there is space."
     Overloaded "overloaded" 503 NotDone true
         "Too many requests are waiting. Wait as long as Retry-After says."
     QueueFull "queue_full" 503 NotDone true

@@ -26,15 +26,30 @@ const STORING_PRAGMAS: [&str; 3] = ["application_id", "schema_version", "user_ve
 
 /// Classifies a text that holds one statement.
 pub fn access(sql: &str) -> Access {
-    let keyword = match first_keyword(sql) {
-        Some(first) if first.eq_ignore_ascii_case("with") => keyword_after_with(sql),
-        first => first,
-    };
-    match keyword {
+    match main_keyword(sql) {
         Some(keyword) if is_among(&QUERIES, keyword) => Access::Query,
         Some(keyword) if is_among(&WRITES, keyword) => Access::Write,
         Some(keyword) if keyword.eq_ignore_ascii_case("pragma") => pragma_access(sql),
         _ => Access::Other,
+    }
+}
+
+/// Whether a text that holds one statement is a `DELETE`, a `DROP TABLE` or a `DROP INDEX`.
+pub fn frees_space(sql: &str) -> bool {
+    match main_keyword(sql) {
+        Some(keyword) if keyword.eq_ignore_ascii_case("drop") => {
+            let object = tokens(sql).filter(Token::is_significant).nth(1);
+            object.is_some_and(|object| object.is_word("table") || object.is_word("index"))
+        }
+        keyword => keyword.is_some_and(|keyword| keyword.eq_ignore_ascii_case("delete")),
+    }
+}
+
+/// The keyword that says what a statement does.
+fn main_keyword(sql: &str) -> Option<&str> {
+    match first_keyword(sql) {
+        Some(first) if first.eq_ignore_ascii_case("with") => keyword_after_with(sql),
+        first => first,
     }
 }
 

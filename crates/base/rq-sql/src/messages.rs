@@ -43,6 +43,43 @@ impl fmt::Display for StepsExceeded {
     }
 }
 
+/// The error for a write that needs more disk space than one request may take.
+#[derive(Clone, Copy, Debug)]
+pub struct SpaceExceeded<'a> {
+    /// The ID of the node whose disk sets the limit.
+    pub node: &'a str,
+    /// The bytes that the node has free, or can free.
+    pub free: u64,
+    /// The bytes that one request may write.
+    pub budget: u64,
+}
+
+impl SpaceExceeded<'_> {
+    const PREFIX: &'static str = "database or disk is full: the request would write more than ";
+
+    /// Whether `message` includes this error.
+    pub fn matches(message: &str) -> bool {
+        message.contains(Self::PREFIX)
+    }
+}
+
+impl fmt::Display for SpaceExceeded<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let size = |bytes: u64| match bytes {
+            ..10_000_000 => format!("{} kB", bytes / 1000),
+            _ => format!("{} MB", bytes / 1_000_000),
+        };
+        write!(
+            f,
+            "{}{}, its limit while node {} has {} free; split it, for example with rqctl batch",
+            Self::PREFIX,
+            size(self.budget),
+            self.node,
+            size(self.free)
+        )
+    }
+}
+
 /// The message with which a node logs this SQL error. `rqctl rehearse` reads the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoggedError<'a>(pub &'a str);

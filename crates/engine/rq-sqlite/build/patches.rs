@@ -42,6 +42,17 @@ const PROLOGUES: &[(&str, &str)] = &[
     // The check of a foreign key is not a search (`src/searches.c`).
     ("fkLookupParent", "RQ_COMPILES_CONSTRAINT;"),
     ("fkScanChildren", "RQ_COMPILES_CONSTRAINT;"),
+    // The budget of disk space (`src/space.c`).
+    ("sqlite3PagerWrite", "int rq_rc = rq_count_write(pPg); if( rq_rc ) return rq_rc;"),
+    ("sqlite3PagerSavepoint", "if( op==SAVEPOINT_RELEASE ) rq_count_release(pPager, iSavepoint);"),
+    ("sqlite3PagerClose", "rq_close_space(pPager);"),
+    ("subjournalPage", "RQ_JOURNALING(pPg->pPager);"),
+    (
+        "vdbeSorterListToPMA",
+        "if( rq_hold_temporary(&pTask->pSorter->rq_held, pTask->file.iEof + pList->szPMA) ) \
+         return SQLITE_FULL;",
+    ),
+    ("sqlite3VdbeSorterReset", "rq_release_temporary(&pSorter->rq_held);"),
     // The variables of `WAL_IO`.
     ("walFrames", "RqFrameRun rq_run; rq_run.length = 0;"),
     ("walCheckpoint", "RqPageRun rq_run = {0};"),
@@ -125,6 +136,13 @@ const ID_ORDER: &[(&str, &str)] = &[
     ("\ncase OP_Delete: {", "RQ_REPORT_CHANGE;"),
     ("\ncase OP_Clear: {", "RQ_REPORT_CHANGE;"),
     ("\ncase OP_VUpdate: {", "RQ_REPORT_CHANGE;"),
+];
+
+/// Fields that are added to structures, for the budget of disk space (`src/space.c`).
+const SPACE_FIELDS: &[(&str, &str)] = &[
+    ("\nstruct Pager {", "struct RqSpace *rq_space; long long rq_held;"),
+    ("\nstruct PagerSavepoint {", "RqSavepoint rq;"),
+    ("\nstruct VdbeSorter {", "long long rq_held;"),
 ];
 
 /// Texts that are replaced, so that consecutive frames of the WAL share their system calls (`src/wal_io.c`).
@@ -260,7 +278,7 @@ pub(crate) fn apply(mut source: String) -> String {
     for (text, statement) in charges::INSERTIONS {
         source.insert_str(offset_of(&source, text), &format!("{statement} "));
     }
-    for (text, statement) in ID_ORDER {
+    for (text, statement) in ID_ORDER.iter().chain(SPACE_FIELDS) {
         source.insert_str(offset_of(&source, text) + text.len(), &format!(" {statement}"));
     }
     // A PRAGMA takes effect as it is parsed, so it must not be compiled if a syntax error follows.

@@ -64,6 +64,9 @@ const THROTTLE_DELAY: Duration = Duration::from_millis(4);
 /// How long [`finish`] waits for running reads before it continues regardless.
 const READERS_TIMEOUT: Duration = Duration::from_millis(3);
 
+/// How long [`empty`] waits for the reads that it has cancelled.
+const CANCEL_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// A WAL file larger than this many bytes (64 MiB) is truncated once it is backfilled and the writer is idle. While the
 /// writer is busy, it shrinks by [`SHRINK_STEP_BYTES`] at each restart. A smaller file keeps its space for later writes.
 pub const WAL_FILE_KEPT: u64 = 64 << 20;
@@ -252,6 +255,11 @@ impl WalSize {
     /// The bytes a page takes in the WAL, for the database that is currently open.
     pub fn frame_bytes(&self) -> u64 {
         self.gauge.0.frame_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The size of the database file in bytes, as the file system reports it.
+    pub fn database_file_bytes(&self) -> u64 {
+        fs::metadata(&self.gauge.0.database.path).map_or(0, |file| file.len())
     }
 
     /// Whether the WAL or its database seems to be removed. Also true for a moment while the node itself replaces the
@@ -460,6 +468,40 @@ pub(crate) fn finish(
     }
     drop(hold);
     Ok(CheckpointOutcome { frames, restarts, emptied, pause: started.elapsed() })
+}
+
+/// Checkpoints the whole WAL on the writer's connection, and truncates the file. Returns whether that has succeeded.
+///
+/// # Errors
+/// A local failure. Nothing is lost.
+pub(crate) fn empty(
+    writer: &Connection,
+    readers: &Readers,
+    gauge: &WalGauge,
+    cancels_reads: bool,
+) -> Result<bool, SqliteError> {
+    // Two checkpoints cannot run at once.
+    let _backfill_guard = gauge.block_backfill();
+    readers.close_snapshots();
+    // New reads wait only for what is left after this.
+    checkpoint(writer, ffi::SQLITE_CHECKPOINT_PASSIVE)?;
+    let _hold = readers.hold(READERS_TIMEOUT);
+    if try_truncate_wal(writer, gauge)? {
+        return Ok(true);
+    }
+    if !cancels_reads {
+        return Ok(false);
+    }
+    readers.cancel_all(CANCEL_TIMEOUT);
+    let deadline = Instant::now() + CANCEL_TIMEOUT;
+    // A page reader ends its transaction on its own thread.
+    while !try_truncate_wal(writer, gauge)? {
+        if Instant::now() >= deadline {
+            return Ok(false);
+        }
+        std::thread::sleep(READERS_TIMEOUT);
+    }
+    Ok(true)
 }
 
 /// Removes the size limit that [`finish`] has set. The WAL may have grown far beyond it, and may restart during

@@ -8,7 +8,7 @@
 use std::{fmt, time::Duration};
 
 use rq_history::undo::UndoEntry;
-use rq_sql::{ErrorKind, Origin, Outcome, RowChange, SqlError, Statement};
+use rq_sql::{ErrorKind, Origin, Outcome, RowChange, SqlError, Statement, messages::SpaceExceeded};
 use rusqlite::ffi;
 
 use crate::{
@@ -46,6 +46,8 @@ pub struct Entry<'a> {
     pub extensions: &'a [String],
     /// The floors of the IDs that a batch generates. A transaction has its own.
     pub floors: &'a [IdFloor],
+    /// The disk space for the entry's statements, if that is limited. Ignored before rules 10.
+    pub space: Option<&'a SpaceLimit>,
     /// The operation to apply.
     pub operation: Operation<'a>,
 }
@@ -72,6 +74,42 @@ pub struct Budget {
     /// [`DEFAULT_MEMORY`](crate::DEFAULT_MEMORY). Must be at least a few dozen megabytes: SQLite's other allocations
     /// depend on the connection's history, which must not determine a result.
     pub memory: u64,
+}
+
+/// The disk space of the fullest node that must be able to apply an entry.
+///
+/// The limit does not depend on the size of the database, so it stays true while earlier entries
+/// are in flight. Each node derives the budget from the size at which the entry finds the database.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SpaceLimit {
+    /// The node ID, for error messages.
+    pub node: String,
+    /// How many bytes the database, the WAL and temporary files may take together.
+    pub capacity: u64,
+}
+
+impl SpaceLimit {
+    /// The budget that suffices for ordinary writes.
+    const ORDINARY_BYTES: u64 = 16 << 20;
+    /// The budget on a disk without any space, which suffices for a page of any size.
+    const BYTES_MIN: u64 = 128 << 10;
+
+    /// How many bytes of pages an entry may write, and how many it may hold in temporary files.
+    /// This is part of the apply rules.
+    ///
+    /// An entry needs twice its budget: for the WAL, and first for temporary files, then for the
+    /// growth of the database. The rest is for the log, the history and the recorded changes.
+    pub fn budget(&self, database_bytes: u64) -> u64 {
+        let free = self.capacity.saturating_sub(database_bytes);
+        let ordinary = Self::ORDINARY_BYTES.min(free / 5 * 2);
+        (free / 3).max(ordinary).max(Self::BYTES_MIN)
+    }
+
+    /// The error for a write that exceeds the budget.
+    pub fn exceeded(&self, database_bytes: u64) -> SpaceExceeded<'_> {
+        let free = self.capacity.saturating_sub(database_bytes);
+        SpaceExceeded { node: &self.node, free, budget: self.budget(database_bytes) }
+    }
 }
 
 /// What an entry does.
@@ -247,6 +285,9 @@ pub struct RequestOutcome {
     /// Whether this request ended the transaction of the whole entry (`OR ROLLBACK`, `RAISE(ROLLBACK)`, a budget
     /// exceeded). The leader should then put similar requests into entries of their own.
     pub disruptive: bool,
+    /// Whether the request was not run, because the entry had used up its budget of disk space.
+    /// The leader proposes such a request again.
+    pub is_deferred: bool,
 }
 
 /// An outcome and how long it took on this node. The duration is not part of the replicated state.

@@ -154,7 +154,7 @@ pub use database::{Database, OpenReport};
 pub use entry::{
     Applied, Budget, ChangeListener, Counters, Details, Entry, EntryId, EntryRequest,
     EntryTransaction, Maintenance, Mode, MountState, Operation, RESULTS_TOO_LARGE, RequestOutcome,
-    SessionState, Settings, TimedOutcome, TransactionStep,
+    SessionState, Settings, SpaceLimit, TimedOutcome, TransactionStep,
 };
 pub use error::{LocalError, LocalKind, OpenError};
 pub use extension::{ExtensionError, extensions, use_extensions, versioned_extensions};

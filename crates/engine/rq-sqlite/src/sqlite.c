@@ -3,6 +3,7 @@
 #include "patches.h"
 #include "arithmetic.h"
 #include "cost.h"
+#include "space.h"
 #include "wal_io.h"
 #include "sqlite3.c"
 #include "cost.c"
@@ -10,6 +11,7 @@
 #include "ids.c"
 #include "pages.c"
 #include "searches.c"
+#include "space.c"
 #include "wal_io.c"
 
 /* Passes the module and the name of a virtual table that a statement scans to the authorizer. */

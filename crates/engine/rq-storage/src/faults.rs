@@ -80,6 +80,11 @@ pub enum Verdict {
 pub trait FaultHook: Send + Sync {
     /// Decides the outcome of the next operation.
     fn before(&self, operation: &Operation<'_>) -> Verdict;
+
+    /// The free bytes, if the hook simulates a disk of limited size.
+    fn free_space(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// Real files with faults. Clones share everything.
@@ -343,7 +348,9 @@ impl Files for FaultFiles {
     fn free_space(&self, path: &Path) -> io::Result<u64> {
         self.check_alive(None)?;
         let space_override = self.lock().free_space;
-        space_override.map_or_else(|| RealFiles.free_space(path), Ok)
+        space_override
+            .or_else(|| self.hook.free_space())
+            .map_or_else(|| RealFiles.free_space(path), Ok)
     }
 }
 

@@ -26,6 +26,7 @@ use crate::{
     apply::plan::{Plan, Stop},
     apply::rows::Collector,
     apply::session::WriterConnection,
+    apply::space::SpaceCounter,
     apply::statements::{ClientStatement, CompileError, is_blank},
     apply::step_mode::{StepMode, collect},
     apply::transaction::{self, ClientTransaction, ControlOutcome},
@@ -125,11 +126,17 @@ impl<'a> Execution<'a> {
     /// # Errors
     /// The attempt to apply the entry is aborted; see [`Stop`].
     pub(crate) fn run(mut self) -> Result<RequestOutcome, Stop> {
+        if self.plan.first_deferred.is_some_and(|first| first <= self.number) {
+            return Ok(RequestOutcome { is_deferred: true, ..RequestOutcome::default() });
+        }
         if let Some(reason) = self.plan.exclusion(self.number) {
             let error = Some(format!("{reason}; nothing of the request was done"));
             return Ok(RequestOutcome { error, ..RequestOutcome::default() });
         }
         match self.run_request() {
+            Err(stop) if let Some(error) = self.session.space_error() => {
+                Err(self.replan_for_space(&stop, error))
+            }
             Err(Stop::Failed(error))
                 if !self.plan.flushes && self.plan.is_deterministic(&error, self.session) =>
             {
@@ -166,7 +173,7 @@ impl<'a> Execution<'a> {
         self.check_committable()?;
         self.end_request()?;
         let disruptive = self.plan.has_aborting_statements(self.number);
-        Ok(RequestOutcome { results, error: None, disruptive })
+        Ok(RequestOutcome { results, disruptive, ..RequestOutcome::default() })
     }
 
     fn begin_request(&mut self) -> Result<(), Stop> {
@@ -182,6 +189,10 @@ impl<'a> Execution<'a> {
     }
 
     fn end_request(&mut self) -> Result<(), Stop> {
+        // A virtual table may have ignored the failure of a write.
+        if let Some(SqlError { message, .. }) = self.session.space_error() {
+            return Err(SqliteError { code: ffi::SQLITE_FULL, message }.into());
+        }
         self.ids().finish_request();
         self.session.restore(self.settings)?;
         if self.writes_schema {
@@ -561,9 +572,8 @@ impl<'a> Execution<'a> {
         let Some(prepared) = &mut compiled.statement else { return Ok(self.done_result()) };
         let step_mode = StepMode::of(self.request.mode, prepared, facts);
         let origin = self.origin(prepared);
-        let budget = self.settings.budget;
-        if budget.steps > 0 && self.steps_left == 0 {
-            return Ok(Err(budget::step_budget_exhausted(budget.steps, origin)));
+        if let Some(error) = self.exhausted_budget(ordinal, origin) {
+            return Ok(Err(error));
         }
         let probe = match &facts.insert {
             Some(insert) if insert.has_rowids && facts.may_update_instead() => {
@@ -576,7 +586,10 @@ impl<'a> Execution<'a> {
         self.session.begin_steps(prepared, facts, self.steps_left)?;
         let changes_before = self.session.connection().total_changes();
         // Charged in pages of the default size, regardless of the database's page size.
-        let spill = Allowance::of(budget.pages.saturating_mul(SPILL_PAGE_BYTES));
+        let spill_bytes = self.settings.budget.pages.saturating_mul(SPILL_PAGE_BYTES);
+        let spill = Allowance::of(spill_bytes);
+        let shares_space = SpaceCounter::of(self.session.connection()).is_used();
+        let files = SpaceCounter::of(self.session.connection()).count_temporary_files(spill_bytes);
         let random = self.session.make_random_deterministic();
         let account = self.session.open_account(facts, self.values_memory);
         let meter = Meter::start(self.session.connection(), self.session.rules(), 0);
@@ -589,6 +602,7 @@ impl<'a> Execution<'a> {
         let is_undone =
             collected.is_err() && !prepared.keeps_changes() && !self.has_partial_changes;
         prepared.reset();
+        drop(files);
         self.scanned_rows += prepared.take_scanned_rows();
         let has_changed = self.total_changes() != changes_before;
         self.session.record_written_trees(prepared, facts, has_changed);
@@ -604,13 +618,9 @@ impl<'a> Execution<'a> {
         if probe.is_some() {
             self.session.unwatch_inserts();
         }
-        if collected.is_ok() && memory::has_refused() {
-            // When an allocation is refused, SQLite sometimes takes another code path, and the result may differ.
-            let error = memory::refused().into_sql_error(origin);
-            return Err(self.replace_by_error(ordinal, error, 0, observations.steps_used));
-        }
-        if collected.is_ok() && self.plan.flushes {
-            self.flush(ordinal, observations.steps_used)?;
+        self.check_space(ordinal, observations.steps_used, shares_space)?;
+        if collected.is_ok() {
+            self.confirm_success(ordinal, observations.steps_used, origin)?;
         }
         let failure = match collected {
             Ok(collected) => {

@@ -115,7 +115,8 @@ impl Writer {
             Ok(_) => execution
                 .commit_error()
                 .map(|error| DryRunError::Violation(Box::new(TimedOutcome::failure(error, 0)))),
-            Err(DryRunStop::Mismatch(conflict)) => Some(conflict),
+            // A member that lacks the disk space beside the others may fit into an entry of its own.
+            Err(DryRunStop::Mismatch(conflict)) if !execution.is_out_of_space() => Some(conflict),
             Err(stop) => return Err(stop),
         };
         if let Some(rejection) = rejection {

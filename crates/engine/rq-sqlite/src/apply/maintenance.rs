@@ -1,7 +1,8 @@
 //! Applies VACUUM, ANALYZE, optimize and REINDEX, which are replicated as entries of the log.
 //!
-//! All but VACUUM are ordinary statements in the entry's transaction, without a budget. VACUUM cannot run inside a
-//! transaction, and it clears the header that holds the applied index. So it takes three steps:
+//! All but VACUUM are ordinary statements in the entry's transaction, with a budget only for disk space.
+//! VACUUM cannot run inside a transaction, and it clears the header that holds the applied index. So it takes three
+//! steps:
 //!
 //! 1. The entry's index and the schema cookie are recorded durably in the metadata file.
 //! 2. VACUUM runs, and changes the cookie.
@@ -72,7 +73,7 @@ impl Writer {
         }
     }
 
-    /// Runs one statement as a request without a budget.
+    /// Runs one statement as a request that has a budget only for disk space.
     fn apply_statement(
         &mut self,
         entry: &Entry<'_>,

@@ -132,6 +132,7 @@ impl Writer {
                 if writer.schema_version() != version {
                     writer.publish_size_of_schema_pages();
                 }
+                writer.session.space.check_checkpoint_fits(writer.connection())?;
                 writer.report_gap(entry, NO_ROWS);
             }
             writer.finish(entry.id)

@@ -39,6 +39,11 @@ pub(crate) struct Plan {
     /// The reason why the entry cannot be committed. Its requests then fail, but its index is still recorded as
     /// applied.
     pub(crate) failure_reason: Option<String>,
+    /// The first request that is not run, because the entry has no disk space left for it.
+    pub(crate) first_deferred: Option<usize>,
+    /// The statement of the first request for which the earlier ones left too little disk space.
+    /// Later statements are not run, so that a client can send the rest again in the same order.
+    pub(crate) out_of_space_at: Option<usize>,
     /// The aborting statements, by the request's position in the entry, in the order of their statements.
     aborting_statements: BTreeMap<usize, Vec<AbortingStatement>>,
     /// Requests that are skipped, with SQLite's message: they corrupted the schema, or cleaning up after them failed.

@@ -12,6 +12,7 @@ mod size;
 
 use std::{cell::RefCell, sync::Arc};
 
+use rq_sql::SqlError;
 use rusqlite::{Connection, config::DbConfig};
 
 pub(crate) use self::{client_statement::InsertProbe, schema::OPTIMIZE_ANALYSIS_LIMIT};
@@ -21,6 +22,7 @@ use crate::{
     apply::budget::{PageLimit, StepBudget},
     apply::changes::ChangeRecorder,
     apply::position::Position,
+    apply::space::{SpaceCounter, SpaceLimits},
     apply::statements::ClientStatements,
     apply::tree_versions::TreeVersions,
     connection::{VfsConnection, database_settings},
@@ -51,6 +53,7 @@ pub(crate) struct WriterConnection {
     patterns: ChargedPatterns,
     pub(crate) position: Arc<Position>,
     pages: PageLimit,
+    pub(crate) space: SpaceLimits,
     /// The exact page limit while a client's statement runs, if one is set.
     request_page_limit: Option<u64>,
     /// The clock and the random generator that SQL sees.
@@ -165,6 +168,7 @@ impl WriterConnection {
             patterns: ChargedPatterns::default(),
             position: Arc::default(),
             pages: PageLimit::new(),
+            space: SpaceLimits::default(),
             request_page_limit: None,
             entry_context,
             schema_gauge,
@@ -203,13 +207,14 @@ impl WriterConnection {
     }
 
     /// Like [`Self::begin`], and reloads a stale schema first. Inside the transaction, one damaged page of the statistics
-    /// or of a virtual table would make SQLite reject every write.
+    /// or of a virtual table would make SQLite reject every write. The transaction has a budget of disk space.
     pub(crate) fn begin_for_sql(&mut self) -> Result<(), SqliteError> {
         self.reset_for_entry();
         if self.schema_is_stale && self.rules >= RULES_5 {
             self.reload_schema()?;
         }
-        run(&mut self.internal.begin)
+        run(&mut self.internal.begin)?;
+        self.space.start(&self.connection)
     }
 
     fn reset_for_entry(&mut self) {
@@ -228,6 +233,7 @@ impl WriterConnection {
 
     /// Commits the transaction.
     pub(crate) fn commit(&mut self) -> Result<(), SqliteError> {
+        self.end_space_budget();
         run(&mut self.internal.commit)?;
         self.transaction_touched_schema = false;
         if self.had_temporary {
@@ -238,6 +244,16 @@ impl WriterConnection {
             self.schema_is_stale = true;
         }
         Ok(())
+    }
+
+    /// Exempts the rest of the transaction from its budget of disk space.
+    pub(crate) fn end_space_budget(&self) {
+        SpaceCounter::of(&self.connection).stop();
+    }
+
+    /// The error for the running request, if the transaction has exceeded its budget of disk space.
+    pub(crate) fn space_error(&self) -> Option<SqlError> {
+        self.space.excess(&self.connection).filter(|_| !self.is_disk_full())
     }
 
     /// Whether a transaction is open.
@@ -256,6 +272,7 @@ impl WriterConnection {
 
     /// Rolls everything back between two statements. Unlike [`Self::abandon`], keeps the cached statements.
     pub(crate) fn roll_back(&mut self) -> Result<(), SqliteError> {
+        self.end_space_budget();
         if self.is_in_transaction() {
             run(&mut self.internal.rollback)?;
         }

@@ -7,6 +7,7 @@
 //! The requests of an entry share its transaction, but succeed or fail independently: see [`Plan`] for what happens
 //! when one of them rolls the transaction back.
 
+mod disk_space;
 mod preparation;
 
 use std::{path::PathBuf, sync::Arc};
@@ -47,7 +48,7 @@ use crate::{
     options::Options,
     page_commit::PageCommit,
     read::readers::{CancelFlag, Readers},
-    rules::RULES_5,
+    rules::{RULES_5, RULES_10},
     vfs::disk_full,
 };
 
@@ -316,6 +317,7 @@ impl Writer {
             !entry.operation.runs_sql() || self.rules >= entry.rules,
             "an entry is never applied by older rules than it names"
         );
+        self.session.space.cluster = entry.space.filter(|_| self.rules >= RULES_10).cloned();
         self.session.entry_context.begin_entry(entry.clock_ms, entry.seed);
         let listens = self.listener.as_ref().is_some_and(|listener| listener.listens(entry.id));
         self.session.changes.listen(listens);
@@ -583,6 +585,10 @@ impl Writer {
         // A virtual table may have turned the interrupt into a result, which no other node has.
         if self.is_interrupted() {
             return Err(SqliteError::interrupted().into());
+        }
+        self.session.end_space_budget();
+        if count > 0 {
+            self.session.space.check_checkpoint_fits(self.connection())?;
         }
         self.notify_listener(entry);
         self.state.set_applied(self.session.connection(), entry.id, self.metadata.file())?;

@@ -59,6 +59,7 @@ fn apply(writer: &mut Writer, id: EntryId, rules: u32, operation: Operation<'_>)
         rules,
         extensions: &[],
         floors: &[],
+        space: None,
         operation,
     };
     let applied = writer.apply(&entry, true).unwrap();

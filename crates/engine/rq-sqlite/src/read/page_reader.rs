@@ -4,8 +4,8 @@
 //! all pages belong to one transaction and cannot change. The WAL cannot restart meanwhile, so end it soon. Pages are
 //! returned whole, free ones too: knowing which are free would take memory in proportion to their number.
 //!
-//! The limit on the WAL never cancels a page reader. Replacing the file or closing the pool closes its connection: the
-//! next read fails with [`PageReadError::Interrupted`].
+//! The limit on the WAL never cancels a page reader. A full disk, replacing the file or closing the pool closes its
+//! connection: the next read fails with [`PageReadError::Interrupted`].
 
 use std::{
     fmt,
@@ -94,6 +94,7 @@ struct PageReaderSlot {
     /// Whether the connection is being closed. Checked between two pages, so that closing the connection need not wait
     /// for long.
     is_closing: AtomicBool,
+    is_in_transaction: AtomicBool,
 }
 
 /// The connection with its statements, which are dropped first.
@@ -127,6 +128,17 @@ impl PageReaderRegistry {
         for slot in page_readers.into_iter().filter_map(|slot| slot.upgrade()) {
             slot.is_closing.store(true, Ordering::Relaxed);
             drop(slot.connection().take());
+        }
+    }
+
+    /// Interrupts the page readers that are in a transaction, without waiting for a read in progress.
+    pub(crate) fn interrupt_transactions(&self) {
+        let slots: Vec<_> = self.list().page_readers.iter().filter_map(Weak::upgrade).collect();
+        for slot in slots.iter().filter(|slot| slot.is_in_transaction.load(Ordering::Relaxed)) {
+            slot.is_closing.store(true, Ordering::Relaxed);
+            if let Ok(mut connection) = slot.connection.try_lock() {
+                drop(connection.take());
+            }
         }
     }
 
@@ -269,6 +281,10 @@ impl PageReader {
         let mut connection = self.slot.connection();
         let opened = connection.as_mut().ok_or(PageReadError::Interrupted)?;
         let result = action(opened, &self.slot.is_closing);
+        self.slot.is_in_transaction.store(!opened.connection.is_autocommit(), Ordering::Relaxed);
+        if self.slot.is_closing.load(Ordering::Relaxed) {
+            drop(connection.take());
+        }
         result.map_err(|error| PageReadError::Local(error.into_local(doing)))
     }
 }

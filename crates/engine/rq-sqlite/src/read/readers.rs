@@ -296,6 +296,22 @@ impl Readers {
         }
     }
 
+    /// Cancels every read that may use the WAL, and waits for the queries to end. The caller holds new reads.
+    pub(crate) fn cancel_all(&self, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
+        let mut state = self.pool.state();
+        for (_, control) in &state.busy {
+            control.revoke();
+        }
+        while !state.busy.is_empty() {
+            let Some(time_left) = deadline.checked_duration_since(Instant::now()) else { break };
+            state = self.pool.wait(state, time_left);
+        }
+        drop(state);
+        self.close_snapshots();
+        self.pool.page_readers.interrupt_transactions();
+    }
+
     /// Closes the snapshots of all idle transactions, which are revalidated when they continue.
     pub fn close_snapshots(&self) {
         let snapshots = self.pool.state().parked.take_all();

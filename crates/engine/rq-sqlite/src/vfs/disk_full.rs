@@ -11,7 +11,7 @@
 //! beyond it fails as on a full disk but is not counted as one, so the statement ends like one that exceeds its page
 //! budget. How much a statement spills depends on the statement, the data and the fixed cache size, so every node
 //! reaches the limit at the same place. A read request has such an allowance too, so that it cannot take the space that
-//! the node itself needs.
+//! the node itself needs. From rules 10 on, the writer's statement journal is limited in `apply/space.rs` instead.
 //!
 //! Checkpoint writes also pass through here to [`write_back`].
 
@@ -34,6 +34,10 @@ use crate::vfs::write_back;
 thread_local! {
     static REFUSED_WRITES: Cell<u64> = const { Cell::new(0) };
     static TEMPORARY_LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
+}
+
+unsafe extern "C" {
+    safe fn rq_writes_counted_journal() -> c_int;
 }
 
 /// The prefix of our temporary files' names.
@@ -142,6 +146,7 @@ fn beyond_allowance(file: c_int, count: usize) -> bool {
     let left = TEMPORARY_LEFT.get();
     if left == u64::MAX
         || place(file).is_none_or(|(word, bit)| word.load(Ordering::Relaxed) & bit == 0)
+        || rq_writes_counted_journal() != 0
     {
         return false;
     }

@@ -7,7 +7,8 @@ use rq_sql::{Column, End, Outcome, ResultSink, SinkError, Statement, ValueRef};
 use rq_sqlite::{
     Applied, ApplyError, Budget, ChangeListener, Database, Entry, EntryId, EntryRequest,
     EntryTransaction, HistorySink, Image, LocalError, Maintenance, Mode, MountState, NEWEST_RULES,
-    OpenError, Operation, Options, PageCommit, Query, QueryEnd, Settings, WriterOptions,
+    OpenError, Operation, Options, PageCommit, Query, QueryEnd, Settings, SpaceLimit,
+    WriterOptions,
 };
 use tempfile::TempDir;
 
@@ -52,6 +53,7 @@ pub(crate) struct Item {
     pub(crate) seed: [u8; 16],
     pub(crate) settings: Settings,
     pub(crate) rules: u32,
+    pub(crate) space: Option<SpaceLimit>,
     pub(crate) work: Work,
 }
 
@@ -59,7 +61,7 @@ impl Item {
     /// An entry with a fixed clock and no limits.
     pub(crate) fn new(work: Work) -> Self {
         let (clock_ms, seed) = (1_700_000_000_000, [7; 16]);
-        Self { clock_ms, seed, settings: UNLIMITED, rules: NEWEST_RULES, work }
+        Self { clock_ms, seed, settings: UNLIMITED, rules: NEWEST_RULES, space: None, work }
     }
 
     pub(crate) fn requests(requests: Vec<EntryRequest>) -> Self {
@@ -76,6 +78,7 @@ impl Item {
             rules: self.rules,
             extensions: &[],
             floors: &[],
+            space: self.space.as_ref(),
             operation: match &self.work {
                 Work::Group(members) => Operation::Group(members),
                 Work::Transaction(transaction) => Operation::Transaction(transaction),

@@ -1,7 +1,7 @@
 //! Generates hostile SQL from a seed: everything that could make two nodes differ.
 
 use rq_sql::{Parameter, Statement, Value};
-use rq_sqlite::{Budget, EntryRequest, Maintenance, Mode, NEWEST_RULES, Settings};
+use rq_sqlite::{Budget, EntryRequest, Maintenance, Mode, NEWEST_RULES, Settings, SpaceLimit};
 
 use crate::harness::{Item, Work};
 
@@ -94,6 +94,8 @@ pub(crate) fn item(dice: &mut Rng) -> Item {
         seed: u128::from(dice.next()).to_le_bytes(),
         settings: Settings { foreign_keys: dice.chance(50), budget },
         rules: NEWEST_RULES,
+        // The smallest budget, on about half of the entries.
+        space: (budget.memory > 0).then(|| SpaceLimit { node: "n".to_owned(), capacity: 0 }),
         work,
     }
 }

@@ -24,4 +24,5 @@ mod pages;
 mod regexp;
 mod schema_limit;
 mod scripts;
+mod space;
 mod undo;

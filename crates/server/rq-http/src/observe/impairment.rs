@@ -40,6 +40,9 @@ pub(super) fn details(impairment: &Impairment) -> rq_health::Impairment {
             (true, Some(rq_health::Impairment::slow_transaction_remedy(&format!("{id:016x}"))))
         }
         Impairment::Upgrading { blocks_writes, remedy, .. } => (*blocks_writes, remedy.clone()),
+        Impairment::MajorityFull { node, .. } => {
+            (false, Some(format!("free disk space on node {node}: rqctl runbook full-disk")))
+        }
         Impairment::ApplyStalled { remedy, .. } => (false, remedy.clone()),
         Impairment::Diverged { is_outvoted: false, .. } => (false, Some(REPAIR_REMEDY.to_owned())),
         _ => (false, None),
@@ -54,7 +57,7 @@ pub(super) fn details(impairment: &Impairment) -> rq_health::Impairment {
 
 pub(super) fn kind(impairment: &Impairment) -> ImpairmentKind {
     match impairment {
-        Impairment::DiskFull { .. } => ImpairmentKind::DiskFull,
+        Impairment::DiskFull { .. } | Impairment::MajorityFull { .. } => ImpairmentKind::DiskFull,
         Impairment::LogWaitsForSpace => ImpairmentKind::LogWaits,
         Impairment::ApplyStalled { .. } => ImpairmentKind::ApplyStalled,
         Impairment::SlowEntry { .. } | Impairment::SlowTransaction { .. } => {
@@ -79,6 +82,11 @@ pub(super) fn message(impairment: &Impairment) -> String {
         Impairment::DiskFull { free, floor } => {
             format!("{WRITES_REFUSED}{} free on disk, {} needed", friendly(*free), friendly(*floor))
         }
+        Impairment::MajorityFull { node, free, floor } => format!(
+            "{WRITES_REFUSED}a majority needs node {node}, which has {} free on disk, {} needed",
+            friendly(*free),
+            friendly(*floor)
+        ),
         Impairment::LogWaitsForSpace => LOG_WAITS.to_owned(),
         Impairment::ApplyStalled { index, reason, .. } => {
             format!("entry {index}{NOT_APPLIED}{reason}")

@@ -381,7 +381,7 @@ mod tests {
             Error::DeadlineExceeded,
             Error::EnqueueTimeout,
             Error::WaitTimeout { index: 1 },
-            Error::DiskFull { free: 1, floor: 2 },
+            Error::disk_full(1, 2),
             Error::ApplyStalled { index: 1, reason: "r".to_owned() },
             Error::TooLarge { bytes: 2, max: 1 },
             Error::Overloaded,

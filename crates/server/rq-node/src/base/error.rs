@@ -68,15 +68,17 @@ pub enum Error {
         index: u64,
     },
     /// Too little free space for a write; reads continue.
-    #[error(
+    #[error("{}", message.clone().unwrap_or_else(|| format!(
         "disk full: {free} bytes free in the data directory, {floor} needed for writes; reads continue, and writes \
          resume automatically when space is freed"
-    )]
+    )))]
     DiskFull {
         /// The free disk space, in bytes.
         free: u64,
         /// The floor below which writes are refused (`-limit-free-space`).
         floor: u64,
+        /// A more specific message, which names the node or says what to do.
+        message: Option<String>,
     },
     /// A local fault keeps this node from applying entries; further writes would only pile up.
     #[error("entry {index} cannot be applied at the moment and is being retried: {reason}")]
@@ -165,6 +167,11 @@ impl Error {
                 "{self}; before you retry, check with a read at level strong or in BEGIN IMMEDIATE"
             ),
         }
+    }
+
+    /// The error for a write that needs `floor` bytes of this node's disk, which has `free`.
+    pub fn disk_full(free: u64, floor: u64) -> Self {
+        Self::DiskFull { free, floor, message: None }
     }
 
     /// Whether the failed request may have taken effect.

@@ -19,6 +19,7 @@ pub(crate) mod read_demand;
 pub(crate) mod request;
 pub(crate) mod sqlite_version;
 pub(crate) mod threads;
+pub(crate) mod voter_disks;
 pub(crate) mod worker_permits;
 pub(crate) mod write_limits;
 
@@ -31,6 +32,7 @@ pub(crate) struct BaseLayer {
     pub(crate) identity: Arc<identity::LocalIdentity>,
     pub(crate) memory: memory::NodeMemory,
     pub(crate) write_limits: Arc<write_limits::WriteLimits>,
+    pub(crate) voter_disks: voter_disks::VoterDisks,
     pub(crate) metrics: Arc<observe::metrics::Metrics>,
     pub(crate) log_limit: Arc<log_limit::LogLimit>,
     pub(crate) archived: archiving::ArchivePosition,

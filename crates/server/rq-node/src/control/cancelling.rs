@@ -15,12 +15,10 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use rq_security::Credentials;
-use rq_sqlite::{Maintenance, Operation};
 use tokio::time::{Instant, sleep};
 
 use crate::{
     Error,
-    base::command::tag::Tag,
     replication::{
         raft::membership::{self, ListedMember},
         rpc::{
@@ -77,7 +75,7 @@ impl Cancel<'_> {
             return Ok(());
         }
         let entry = running.ok_or(CancelError::NotRunning)?;
-        if let Some(reason) = refusal(&entry) {
+        if let Some(reason) = entry.cancel_refusal() {
             return Err(CancelError::Refused(reason.to_owned()));
         }
         let membership = entry.deciders.unwrap_or_default();
@@ -147,7 +145,7 @@ impl Cancel<'_> {
 /// Interrupts an entry on this node, unless the node could not promise for it afterwards.
 pub(crate) async fn interrupt(reads: &Reads, index: u64) -> EntryReport {
     if let Some(entry) = running_entry(reads, index)
-        && refusal(&entry).is_none()
+        && entry.cancel_refusal().is_none()
         && reads.state.engine.parking.fence.is_below(index)
         && let Some(interrupt) = &entry.interrupt
     {
@@ -167,27 +165,4 @@ pub(crate) async fn interrupt(reads: &Reads, index: u64) -> EntryReport {
 fn running_entry(reads: &Reads, index: u64) -> Option<CurrentEntry> {
     let (entry, _) = reads.state.progress.entry_running_for(Duration::ZERO)?;
     (entry.index == index).then_some(entry)
-}
-
-/// Why an entry of this kind is never cancelled.
-fn refusal(entry: &CurrentEntry) -> Option<&'static str> {
-    // A client's request has a tag unless it was split over several entries.
-    let tags = entry.command.as_ref().map(|command| command.tags()).unwrap_or_default();
-    let has_whole_requests = !tags.is_empty() && !tags.contains(&Tag::default());
-    match entry.operation() {
-        Some(Operation::Maintenance(Maintenance::Vacuum { .. })) => {
-            Some("VACUUM cannot be interrupted")
-        }
-        Some(Operation::Group(_)) => Some("it commits a group of concurrent transactions"),
-        Some(Operation::Batch(_) | Operation::Maintenance(_)) if !has_whole_requests => Some(
-            "it is a part of a request that was split at a VACUUM, or the cluster itself began it",
-        ),
-        Some(
-            Operation::Batch(_)
-            | Operation::Maintenance(_)
-            | Operation::Transaction(_)
-            | Operation::Undo(_),
-        ) => entry.deciders.is_none().then_some("it precedes an upgrade or a recovery"),
-        _ => Some("it runs no SQL"),
-    }
 }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use rq_history::Origin;
 use rq_sql::split::statements;
-use rq_sqlite::{CancelFlag, EntryId, Operation, Position};
+use rq_sqlite::{CancelFlag, EntryId, Maintenance, Operation, Position};
 use tokio::time::Instant;
 
 use crate::base::{
@@ -87,6 +87,29 @@ impl CurrentEntry {
     /// The number of the running request.
     fn request(&self) -> Option<usize> {
         Some(self.position.locate(self.operation()?).map_or(0, |(request, _)| request))
+    }
+
+    /// Why an entry of this kind is never cancelled.
+    pub(crate) fn cancel_refusal(&self) -> Option<&'static str> {
+        // A client's request has a tag unless it was split over several entries.
+        let tags = self.command.as_ref().map(|command| command.tags()).unwrap_or_default();
+        let has_whole_requests = !tags.is_empty() && !tags.contains(&Tag::default());
+        match self.operation() {
+            Some(Operation::Maintenance(Maintenance::Vacuum { .. })) => {
+                Some("VACUUM cannot be interrupted")
+            }
+            Some(Operation::Group(_)) => Some("it commits a group of concurrent transactions"),
+            Some(Operation::Batch(_) | Operation::Maintenance(_)) if !has_whole_requests => Some(
+                "it is a part of a request that was split at a VACUUM, or the cluster itself began it",
+            ),
+            Some(
+                Operation::Batch(_)
+                | Operation::Maintenance(_)
+                | Operation::Transaction(_)
+                | Operation::Undo(_),
+            ) => self.deciders.is_none().then_some("it precedes an upgrade or a recovery"),
+            _ => Some("it runs no SQL"),
+        }
     }
 
     /// The ID of the interactive transaction that the entry commits.

@@ -16,7 +16,7 @@ use rq_sqlite::{
 use rq_sync::lock;
 
 use crate::{
-    Error, OpenError,
+    OpenError,
     base::{
         command::DiskLimit,
         environment::Environment,
@@ -99,6 +99,7 @@ impl Engine {
         let Database { writer, checkpointer, readers, replacer, opened } = database;
         let execution = environment.execution;
         let wal = checkpointer.wal_size();
+        progress.set_database_bytes(writer.database_bytes());
         let durability = Arc::new(Durability::new(checkpointer, Arc::clone(progress), execution));
         let incoming = directory.join(incoming_loads::DIRECTORY);
         let incoming_loads = IncomingLoads::open(Arc::clone(&environment.files), &incoming)
@@ -181,13 +182,9 @@ impl Engine {
         })
     }
 
-    /// Derives the page budget of writes from the free disk space.
+    /// Derives the page budget of writes from the free disk space, for rules before 10.
     pub(crate) fn disk_limit(&self) -> DiskLimit {
-        DiskLimit {
-            directory: self.directory.clone(),
-            wal: self.wal.clone(),
-            history_bytes: Arc::clone(&self.history.used_bytes),
-        }
+        DiskLimit { wal: self.wal.clone(), history_bytes: Arc::clone(&self.history.used_bytes) }
     }
 
     /// Frees the memory of reader connections that nobody has used for a while.
@@ -197,6 +194,16 @@ impl Engine {
 
     pub(crate) fn free_bytes(&self) -> Option<u64> {
         self.environment.files.free_space(&self.directory).ok()
+    }
+
+    /// Measures the free space and the capacity of the disk, and records both.
+    pub(crate) fn measure_disk(&self, progress: &Progress) {
+        let file_bytes = || self.wal.database_file_bytes() + self.wal.file_bytes();
+        let before = file_bytes();
+        let Some(free) = self.free_bytes() else { return };
+        // If a file changes its size meanwhile, the difference must not count twice.
+        progress.set_capacity(free.saturating_add(before.min(file_bytes())));
+        progress.set_free_bytes(free);
     }
 
     /// The free space after the history has given up what is missing to `needed` bytes.
@@ -283,19 +290,6 @@ impl Engine {
             tracing::warn!(component = "db-checkpoint", "checkpoint failed: {error}");
         }
         self.metrics.checkpoint_duration_ms.set(milliseconds(began.elapsed()));
-    }
-
-    /// Checks that the disk has space for a VACUUM, which writes the pages in use to a temporary file and then to the
-    /// WAL. Once in the log, a VACUUM that does not fit would block all later writes, including those that free space.
-    ///
-    /// # Errors
-    /// [`Error::DiskFull`] with the space that is needed.
-    pub(crate) fn check_space_for_vacuum(&self, reserve: u64) -> Result<(), Error> {
-        let needed = self.readers.size().map_or(0, |size| 2 * size.used).saturating_add(reserve);
-        match self.free_bytes_for(needed) {
-            Some(free) if free < needed => Err(Error::DiskFull { free, floor: needed }),
-            _ => Ok(()),
-        }
     }
 
     fn checkpoint(&self, growth_max: u64, file_bytes_max: u64) -> Result<(), LocalError> {

@@ -43,6 +43,10 @@ pub(crate) struct Progress {
     /// The last entry known to be durable in the database file.
     durable: Mutex<Option<EntryId>>,
     free_bytes: AtomicU64,
+    /// The free space, plus what the files of the database and the WAL take.
+    capacity: AtomicU64,
+    /// The size of the database after the last applied entry.
+    database_bytes: AtomicU64,
     free_bytes_min: u64,
     stopping: AtomicBool,
     rejects_reads: AtomicBool,
@@ -150,6 +154,8 @@ impl Progress {
             last_change: AtomicU64::new(applied.unwrap_or_default().index),
             durable: Mutex::default(),
             free_bytes: AtomicU64::new(u64::MAX),
+            capacity: AtomicU64::new(u64::MAX),
+            database_bytes: AtomicU64::new(0),
             free_bytes_min,
             stopping: AtomicBool::new(false),
             rejects_reads: AtomicBool::new(false),
@@ -297,6 +303,24 @@ impl Progress {
 
     pub(crate) fn set_free_bytes(&self, free: u64) {
         self.free_bytes.store(free, Ordering::Relaxed);
+    }
+
+    /// How many bytes the database and the WAL may take together, if that is known.
+    pub(crate) fn capacity(&self) -> Option<u64> {
+        Some(self.capacity.load(Ordering::Relaxed)).filter(|bytes| *bytes != u64::MAX)
+    }
+
+    pub(super) fn set_capacity(&self, bytes: u64) {
+        self.capacity.store(bytes, Ordering::Relaxed);
+    }
+
+    /// The size of the database with its free pages, including what is still in the WAL.
+    pub(crate) fn database_bytes(&self) -> u64 {
+        self.database_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_database_bytes(&self, bytes: u64) {
+        self.database_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Records that an entry is being applied. Another attempt at the same entry keeps its start time.
@@ -500,6 +524,12 @@ impl Progress {
     /// # Errors
     /// Stopping, stopped, or too little free space.
     pub(crate) fn admit_write(&self) -> Result<(), Error> {
+        self.check_writable()?;
+        if self.is_short_of_space() { Err(self.disk_full()) } else { Ok(()) }
+    }
+
+    /// Like [`Self::admit_write`], but ignores the minimum of free space.
+    pub(crate) fn check_writable(&self) -> Result<(), Error> {
         if self.is_stopping() {
             return Err(Error::ShuttingDown);
         }
@@ -511,7 +541,7 @@ impl Progress {
             return Err(Error::LeaderNotFound);
         }
         let for_space = health.apply_stalled.as_ref().is_some_and(|stall| stall.disk_full);
-        if self.is_short_of_space() || health.log_waits_for_space || for_space {
+        if health.log_waits_for_space || for_space {
             return Err(self.disk_full());
         }
         match &health.apply_stalled {
@@ -524,8 +554,7 @@ impl Progress {
 
     /// The error for a write that finds the disk full.
     pub(crate) fn disk_full(&self) -> Error {
-        let free = self.free_bytes.load(Ordering::Relaxed);
-        Error::DiskFull { free, floor: self.free_bytes_min }
+        Error::disk_full(self.free_bytes.load(Ordering::Relaxed), self.free_bytes_min)
     }
 
     /// Whether free space is below the floor.
@@ -596,83 +625,4 @@ impl Progress {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn entry(index: u64) -> EntryId {
-        EntryId { term: 1, index }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_slow_entry_is_reported_until_it_is_applied() {
-        let progress = Progress::new(Some(entry(10)), 0);
-        progress.begin_applying(CurrentEntry {
-            index: 11,
-            command: None,
-            deciders: None,
-            interrupt: None,
-            position: Arc::default(),
-            since: Instant::now(),
-        });
-        tokio::time::advance(Duration::from_secs(4)).await;
-        assert_eq!(progress.impairments(), []);
-        tokio::time::advance(Duration::from_secs(1)).await;
-        assert_eq!(
-            progress.impairments(),
-            [Impairment::SlowEntry { index: 11, seconds: 5, statement: None, client: None }]
-        );
-        progress.set_applied(entry(11), 0);
-        assert_eq!(progress.impairments(), []);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn staleness_is_the_age_of_the_oldest_unapplied_commit() {
-        let progress = Progress::new(Some(entry(10)), 0);
-        let limit = Duration::from_secs(1);
-        let pass = |milliseconds| tokio::time::advance(Duration::from_millis(milliseconds));
-        assert!(!progress.lags_by_more_than(limit));
-        progress.record_leader_contact(Some(10), Some(10));
-        pass(5000).await;
-        assert!(!progress.lags_by_more_than(limit), "nothing is missing");
-        // Entries that were received but not committed do not count as missing.
-        progress.record_leader_contact(Some(12), Some(10));
-        pass(5000).await;
-        assert!(!progress.lags_by_more_than(limit));
-        progress.record_leader_contact(None, Some(11));
-        pass(600).await;
-        progress.record_leader_contact(None, Some(12));
-        pass(600).await;
-        assert!(progress.lags_by_more_than(limit), "the first is missing for 1.2 s");
-        progress.set_applied(entry(11), 0);
-        assert!(!progress.lags_by_more_than(limit), "the second for 0.6 s");
-        pass(600).await;
-        assert!(progress.lags_by_more_than(limit));
-        progress.set_applied(entry(12), 0);
-        assert!(!progress.lags_by_more_than(limit));
-    }
-
-    /// A node that always follows closely is never considered stale, however long it runs.
-    #[tokio::test(start_paused = true)]
-    async fn a_constant_small_lag_does_not_accumulate() {
-        let progress = Progress::new(Some(entry(1)), 0);
-        for index in 2..3000 {
-            progress.record_leader_contact(Some(index), Some(index));
-            assert!(!progress.lags_by_more_than(Duration::from_millis(100)));
-            tokio::time::advance(Duration::from_millis(3)).await;
-            progress.set_applied(entry(index - 1), 0);
-        }
-        assert!(lock(&progress.leader).missing.0.len() <= 1);
-    }
-
-    /// Entries of a leader that was deposed are replaced by those of the next.
-    #[tokio::test(start_paused = true)]
-    async fn uncommitted_entries_do_not_count_as_missing() {
-        let progress = Progress::new(Some(entry(10)), 0);
-        progress.record_leader_contact(Some(20), Some(10));
-        progress.record_lag(5000);
-        assert!(progress.lags_by_more_than(Duration::from_secs(1)));
-        progress.record_leader_contact(Some(11), Some(11));
-        progress.set_applied(entry(11), 0);
-        assert!(!progress.lags_by_more_than(Duration::from_secs(1)));
-    }
-}
+mod tests;

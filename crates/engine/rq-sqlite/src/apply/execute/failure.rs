@@ -8,8 +8,9 @@ use crate::{
     apply::budget,
     apply::plan::{AbortingStatement, Stop},
     apply::statements::CompileError,
-    apply::{transaction, virtual_tables},
+    apply::{space, transaction, virtual_tables},
     error::SqliteError,
+    memory,
     rules::{RULES_5, RULES_6},
 };
 
@@ -103,9 +104,65 @@ impl Execution<'_> {
         Ok(Err(SqlError { kind, ..result }))
     }
 
+    /// The error for a statement that must not run, because those before it have used up a budget.
+    pub(super) fn exhausted_budget(&self, ordinal: usize, origin: Origin) -> Option<SqlError> {
+        let steps = self.settings.budget.steps;
+        if steps > 0 && self.steps_left == 0 {
+            return Some(budget::step_budget_exhausted(steps, origin));
+        }
+        let is_out_of_space = self.plan.out_of_space_at.is_some_and(|failed| failed < ordinal);
+        (is_out_of_space && self.number == 0).then(|| space::budget_exhausted(origin))
+    }
+
+    /// Fails the statement that has just run if it has exceeded the budget of disk space, whatever
+    /// SQLite made of that. `is_shared` says whether earlier statements had used part of the budget.
+    pub(super) fn check_space(
+        &mut self,
+        ordinal: usize,
+        steps_used: u64,
+        is_shared: bool,
+    ) -> Result<(), Stop> {
+        let Some(error) = self.session.space_error() else { return Ok(()) };
+        if is_shared && self.number == 0 {
+            self.plan.out_of_space_at = Some(ordinal);
+        }
+        Err(self.replace_by_error(ordinal, error, ffi::SQLITE_FULL, steps_used))
+    }
+
+    /// Plans the next attempt after a request of a batch has exceeded the budget of disk space.
+    pub(super) fn replan_for_space(&mut self, stop: &Stop, error: SqlError) -> Stop {
+        self.session.schema_changed();
+        match stop {
+            _ if self.number > 0 => self.plan.first_deferred = Some(self.number),
+            // The plan already replaces the statement.
+            Stop::Retry => {}
+            // A full-text index was writing its buffer. The next attempt finds the statement.
+            Stop::Failed(_) if !self.plan.flushes => self.plan.flushes = true,
+            Stop::Failed(_) => self.plan.exclude(self.number, error.message),
+        }
+        Stop::Retry
+    }
+
+    /// Fails a statement that SQLite has completed, if its effect must not be kept.
+    pub(super) fn confirm_success(
+        &mut self,
+        ordinal: usize,
+        steps_used: u64,
+        origin: Origin,
+    ) -> Result<(), Stop> {
+        if memory::has_refused() {
+            // When an allocation is refused, SQLite sometimes takes another code path, and the result may differ.
+            let error = memory::refused().into_sql_error(origin);
+            return Err(self.replace_by_error(ordinal, error, 0, steps_used));
+        }
+        if self.plan.flushes { self.flush(ordinal, steps_used) } else { Ok(()) }
+    }
+
     /// Flushes full-text indexes, and fails the statement that has just run if they cannot store its rows.
-    pub(super) fn flush(&mut self, ordinal: usize, steps_used: u64) -> Result<(), Stop> {
-        match self.session.flush() {
+    fn flush(&mut self, ordinal: usize, steps_used: u64) -> Result<(), Stop> {
+        let flushed = self.session.flush();
+        self.check_space(ordinal, steps_used, true)?;
+        match flushed {
             Err(mut error) if self.plan.is_deterministic(&error, self.session) => {
                 let code = error.code;
                 if code == ffi::SQLITE_FULL {

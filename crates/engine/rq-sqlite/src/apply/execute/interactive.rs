@@ -56,6 +56,11 @@ impl Execution<'_> {
         }
     }
 
+    /// Whether the writer's transaction has exceeded its budget of disk space.
+    pub(crate) fn is_out_of_space(&self) -> bool {
+        self.session.space_error().is_some()
+    }
+
     /// The apply rules under which statements run.
     pub(crate) fn rules(&self) -> u32 {
         self.session.rules()
@@ -278,7 +283,9 @@ impl Execution<'_> {
     }
 
     fn commit_failure(&self, error: SqliteError) -> Interruption {
-        if self.plan.is_deterministic(&error, self.session) {
+        if let Some(error) = self.session.space_error() {
+            abort_with(error)
+        } else if self.plan.is_deterministic(&error, self.session) {
             abort_with(error.into_sql_error(Origin::Write))
         } else {
             error.into()
@@ -292,6 +299,9 @@ impl Execution<'_> {
             (Stop::Retry, Some(aborting)) => Interruption::Aborted(Box::new(
                 TimedOutcome::failure(aborting.error.clone(), aborting.code),
             )),
+            (Stop::Failed(_), _) if let Some(error) = self.session.space_error() => {
+                abort_with(error)
+            }
             (Stop::Failed(error), _) if self.is_caused_by_request(&error) => {
                 abort_with(error.into_sql_error(Origin::Write))
             }

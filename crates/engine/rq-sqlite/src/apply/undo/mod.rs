@@ -1,8 +1,8 @@
 //! Applies the entry of an undo, which needs rules 7. The statements here and in `rows` and `full_text` decide the
 //! pages, so they are part of those rules. Likewise, `steps` and `rebuild` are part of rules 8.
 //!
-//! No trigger and no action of a foreign key fires, because their effects are among the rows. There is no budget: the
-//! work is that of writes which had one, and the leader has run the entry once already (`trial`).
+//! No trigger and no action of a foreign key fires, because their effects are among the rows. Only the disk space has a
+//! budget: the work is that of writes which had one, and the leader has run the entry once already (`trial`).
 
 mod full_text;
 mod rebuild;
@@ -24,6 +24,7 @@ use crate::{
     apply::history::schema_watch::SchemaWatch,
     apply::plan::{Plan, Stop},
     apply::session::WriterConnection,
+    apply::space::SpaceCounter,
     entry::{Budget, RequestOutcome, Settings},
     error::SqliteError,
     schema_memory,
@@ -63,11 +64,25 @@ fn run(
     session.schema_changed();
     session.begin_request(0, SETTINGS)?;
     session.connection().set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, false)?;
+    let files = SpaceCounter::of(session.connection()).count_temporary_files(0);
     let result = run_without_triggers(session, undo, failures_max);
+    drop(files);
+    let result = within_space(session, result);
     session.changes.end_statement();
     session.schema_changed();
     session.connection().set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, true)?;
     result
+}
+
+/// Replaces a result if the budget of disk space was exceeded. The error is not a local failure.
+fn within_space<T>(
+    session: &WriterConnection,
+    result: Result<T, SqliteError>,
+) -> Result<T, SqliteError> {
+    match session.space_error() {
+        Some(error) => Err(SqliteError { code: ffi::SQLITE_ERROR, message: error.message }),
+        None => result,
+    }
 }
 
 fn run_without_triggers(

@@ -165,6 +165,7 @@ fn rolled_back<T>(
     set_early_spill(session.connection(), true)?;
     session.is_undo_trial = true;
     let result = session.begin_for_sql().and_then(|()| action(session));
+    let result = super::within_space(session, result);
     session.is_undo_trial = false;
     session.schema_changed();
     let abandoned = session.abandon();

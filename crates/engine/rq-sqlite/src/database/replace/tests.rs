@@ -58,6 +58,7 @@ impl TestDatabase {
             rules: NEWEST_RULES,
             extensions: &[],
             floors: &[],
+            space: None,
             operation: Operation::Batch(&requests),
         };
         let applied = writer.apply(&entry, true).unwrap();

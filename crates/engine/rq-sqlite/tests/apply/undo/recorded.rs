@@ -14,8 +14,8 @@ use rq_history::{
     listing::{Listing, Visitor},
     undo::{Plan, Planner, Selection, UndoLimits, advice::ways},
 };
-use rq_sql::{Outcome, Value};
-use rq_sqlite::{HistorySink, Settings, UndoError};
+use rq_sql::{Outcome, Value, messages::SpaceExceeded};
+use rq_sqlite::{HistorySink, Settings, SpaceLimit, UndoError};
 
 use super::oracle::{Subject, UndoResult};
 use crate::harness::{Engine, Item, UNLIMITED, Work, transaction, unified};
@@ -178,6 +178,25 @@ impl RecordedEngine {
         }
         (id, outcome.results.into_iter().map(|result| result.outcome).collect())
     }
+}
+
+#[test]
+fn an_undo_has_a_budget_of_disk_space_in_its_trial_and_in_its_entry() {
+    let mut engine = RecordedEngine::new();
+    let create = ["CREATE TABLE t (x)", "INSERT INTO t VALUES (zeroblob(500000))"];
+    engine.apply(Work::Batch(vec![transaction(&create)]));
+    let (id, _) = engine.apply(Work::Batch(vec![transaction(&["DELETE FROM t"])]));
+    let mut request = UndoRequest::default();
+    request.writes.ids.push(id);
+    let entry = engine.plan(&request).unwrap().entry.unwrap();
+
+    let space = Some(SpaceLimit { node: "n".to_owned(), capacity: 0 });
+    engine.leader.parts().writer.limit_trials(space.clone());
+    let refusal = engine.plan(&request).err().unwrap().refusal.unwrap().message;
+    assert!(SpaceExceeded::matches(&refusal), "{refusal}");
+    let item = Item { space, ..Item::new(Work::Undo(Box::new(entry))) };
+    let error = engine.leader.apply(&item).requests.remove(0).error.unwrap();
+    assert!(SpaceExceeded::matches(&error), "{error}");
 }
 
 impl Subject for RecordedEngine {

@@ -31,6 +31,7 @@ use crate::{
         identity::{LocalIdentity, Paths},
         observe::metrics::Metrics,
         options::Options,
+        voter_disks::VoterDisks,
     },
     control::{
         cluster::{
@@ -83,9 +84,7 @@ impl Node {
         let receiver = receiver.clone();
         let inner = layers.wire(repair);
         // Measure free space now, so that the first write is already checked against it.
-        if let Some(free) = inner.state.engine.free_bytes() {
-            inner.state.progress.set_free_bytes(free);
-        }
+        inner.state.engine.measure_disk(&inner.state.progress);
         *lock(&inner.maintenance_threads) = periodic::start(&inner.control.maintainer)
             .map_err(|error| OpenError::Thread(error.to_string()))?;
         tokio::spawn(leader_watch::observe(Arc::downgrade(&inner.control.membership)));
@@ -221,6 +220,7 @@ impl LowerLayers {
             metrics,
             memory: crate::base::memory::NodeMemory::new(options.limits.memory_bytes),
             write_limits: Arc::new(options.write_limits()),
+            voter_disks: VoterDisks::default(),
             log_limit: Arc::default(),
             archived: ArchivePosition::default(),
         });

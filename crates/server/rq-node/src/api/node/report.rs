@@ -128,6 +128,7 @@ impl Inner {
                 *client = self.slow_client().map(|client| client.to_string());
             }
         }
+        impairments.extend(self.serving.writes.space.impairment());
         impairments.extend(self.control.membership.waiting_impairment());
         impairments.extend(self.serving.transactions.writer_use.impairment());
         impairments.extend(self.control.maintainer.unpurgeable_log_bytes().map(|bytes| {
@@ -320,7 +321,9 @@ impl Inner {
             disk: disk.number(),
             settings: Some(self.base.write_limits.settings().into()),
             process: (!has_stopped).then_some(self.control.membership.process),
-            free_bytes: self.state.engine.free_bytes(),
+            free_bytes: self.serving.writes.space.measure(),
+            // Read after the measurement.
+            disk_report: self.serving.writes.space.own_report(),
             memory_bytes: Some(self.base.options.limits.memory_bytes),
             space,
             bootstraps: self.control.membership.candidates.is_candidate(),

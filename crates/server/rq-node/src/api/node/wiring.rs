@@ -30,7 +30,7 @@ use crate::{
             freshness::Freshness, listing::Listings, lock::WriteLock, queues::ConflictQueues,
             short_calls::ShortCalls, turns::Turns,
         },
-        write::{Writes, batcher::Batcher},
+        write::{Writes, batcher::Batcher, space::ClusterSpace},
     },
     state_machine::StateLayer,
 };
@@ -116,16 +116,22 @@ impl LowerLayers {
 
     fn writes(&self, lock: Arc<WriteLock>) -> Arc<Writes> {
         let Self { base, state, replication } = self;
+        let space = Arc::new(ClusterSpace {
+            base: Arc::clone(base),
+            state: Arc::clone(state),
+            replication: Arc::clone(replication),
+        });
         let batcher = Batcher::start(
             replication.consensus.clone(),
             self.stamper(),
-            (replication.log.clone(), Arc::clone(&state.progress)),
+            Arc::clone(&space),
             Arc::clone(&base.metrics),
             lock,
             &base.options,
         );
         Arc::new(Writes {
             batcher,
+            space,
             leases: Arc::new(MountLeases::new(
                 state.engine.readers.clone(),
                 replication.consensus.clone(),

@@ -2,7 +2,7 @@
 
 use rq_history::{Origin, undo::UndoEntry};
 use rq_sql::{Parameter, Statement, Value};
-use rq_sqlite::{Budget, EntryRequest, Maintenance, Mode, OLDEST_RULES, Settings};
+use rq_sqlite::{Budget, EntryRequest, Maintenance, Mode, OLDEST_RULES, Settings, SpaceLimit};
 
 use super::{
     Command, CommandError, Work, pages,
@@ -60,8 +60,30 @@ pub(super) struct CommandMessage {
     floors: Vec<IdFloorMessage>,
     #[prost(uint32, tag = "30")]
     sqlite: u32,
+    #[prost(message, optional, tag = "40")]
+    space: Option<SpaceLimitMessage>,
     #[prost(oneof = "pages::MountMessage", tags = "60, 61")]
     mount: Option<pages::MountMessage>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct SpaceLimitMessage {
+    #[prost(string, tag = "1")]
+    node: String,
+    #[prost(uint64, tag = "2")]
+    capacity: u64,
+}
+
+impl From<SpaceLimit> for SpaceLimitMessage {
+    fn from(SpaceLimit { node, capacity }: SpaceLimit) -> Self {
+        Self { node, capacity }
+    }
+}
+
+impl From<SpaceLimitMessage> for SpaceLimit {
+    fn from(SpaceLimitMessage { node, capacity }: SpaceLimitMessage) -> Self {
+        Self { node, capacity }
+    }
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -167,6 +189,7 @@ impl From<&Command> for CommandMessage {
             tags: command.tags.clone(),
             origins: command.origins.clone(),
             sqlite: command.sqlite,
+            space: command.space.clone().map(Into::into),
             ..Self::default()
         };
         match &command.work {
@@ -289,6 +312,7 @@ impl TryFrom<CommandMessage> for Command {
             sqlite,
             extensions,
             floors: convert_all(message.floors),
+            space: message.space.map(Into::into),
             work,
             tags,
             origins: message.origins,

@@ -31,7 +31,6 @@ pub(crate) mod transaction;
 
 use std::{
     fmt,
-    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -45,7 +44,7 @@ use rq_sql::{Statement, Value};
 use rq_sqlite::{
     Budget, EXTENSIONS, Entry, EntryId, EntryRequest, EntryTransaction, IdFloor, IdReservations,
     Maintenance, Mode, MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, RULES_5,
-    RULES_8, SESSIONS, Settings, UNDO, WalSize, statement_rules, versioned_extensions,
+    RULES_8, SESSIONS, Settings, SpaceLimit, UNDO, WalSize, statement_rules, versioned_extensions,
 };
 
 pub(crate) use self::message::{CellMessage, StatementMessage, ValueMessage};
@@ -88,6 +87,8 @@ pub(crate) struct Command {
     extensions: Vec<String>,
     /// The floors of the IDs that a batch generates.
     floors: Vec<IdFloor>,
+    /// The disk space for the command's statements.
+    space: Option<SpaceLimit>,
     work: Work,
     /// One tag for each request; empty if no request is tagged.
     tags: Vec<Tag>,
@@ -187,11 +188,17 @@ pub(crate) struct Stamper {
     reservations: Arc<IdReservations>,
 }
 
-/// Determines how many pages a request may add, from the free disk space.
+/// How an entry's use of the disk is limited.
+#[derive(Clone, Debug)]
+pub(crate) struct DiskAllowance {
+    /// The free bytes of this node's disk, which limit the growth of an entry without `space`.
+    pub(crate) free_bytes: Option<u64>,
+    pub(crate) space: Option<SpaceLimit>,
+}
+
+/// Determines how many pages a request may add, from the free disk space. Rules 10 have a [`SpaceLimit`] instead.
 #[derive(Clone, Debug)]
 pub(crate) struct DiskLimit {
-    /// The data directory.
-    pub(crate) directory: PathBuf,
     /// The WAL, whose frame size gives the disk space that a page takes.
     pub(crate) wal: WalSize,
     /// The size of the history, which gives its space up for writes.
@@ -229,17 +236,13 @@ impl Stamper {
         Self { environment, limits, disk_limit, reservations }
     }
 
-    /// The free bytes of the disk now, for [`Self::stamp`].
-    pub(crate) fn free_bytes(&self) -> Option<u64> {
-        self.environment.files.free_space(&self.disk_limit.directory).ok()
-    }
-
     pub(crate) fn environment(&self) -> &Environment {
         &self.environment
     }
 
-    /// The settings of the next entry, given the free bytes of the disk.
-    pub(crate) fn settings(&self, free_bytes: Option<u64>) -> Settings {
+    /// The settings of the next entry.
+    pub(crate) fn settings(&self, disk: &DiskAllowance) -> Settings {
+        let free_bytes = disk.free_bytes.filter(|_| disk.space.is_none());
         let settings = self.limits.settings();
         let pages = self.disk_limit.limit(settings.budget.pages, free_bytes);
         Settings { budget: Budget { pages, ..settings.budget }, ..settings }
@@ -264,10 +267,10 @@ impl Stamper {
         tags: Vec<Tag>,
         origins: Vec<Origin>,
         rules: u32,
-        free_bytes: Option<u64>,
+        disk: DiskAllowance,
     ) -> Payload {
         let (clock_ms, seed) = self.clock_and_seed();
-        let mut settings = self.settings(free_bytes);
+        let mut settings = self.settings(&disk);
         if rules == OLDEST_RULES {
             // Programs that know only the oldest rules support only the default memory limit.
             settings.budget.memory = 0;
@@ -297,6 +300,7 @@ impl Stamper {
             sqlite,
             extensions,
             floors,
+            space: disk.space,
             work,
             tags,
             origins,
@@ -390,8 +394,8 @@ impl Command {
             Work::Replace(_) | Work::ForgetHistory(_) => Operation::Blank,
         };
         let Self { clock_ms, seed, settings, rules, .. } = *self;
-        let extensions = &self.extensions;
-        Entry { id, clock_ms, seed, settings, rules, extensions, floors: &self.floors, operation }
+        let (extensions, floors, space) = (&self.extensions, &self.floors, self.space.as_ref());
+        Entry { id, clock_ms, seed, settings, rules, extensions, floors, space, operation }
     }
 
     /// The leader's clock when it proposed the command.
@@ -565,6 +569,7 @@ mod tests {
             sqlite: 3_056_000,
             extensions: vec!["a.so".to_owned()],
             floors: vec![IdFloor { table: "t".to_owned(), id: -3 }],
+            space: Some(SpaceLimit { node: "n".to_owned(), capacity: 1 << 40 }),
             work,
             tags: vec![Tag::default(), Tag { origin: u64::MAX, sequence: 2, term: 3 }],
             origins: vec![

@@ -57,6 +57,15 @@ pub enum Impairment {
         /// The configured minimum of free space, in bytes.
         floor: u64,
     },
+    /// This leader refuses writes, because no majority of the voters is above the floor.
+    MajorityFull {
+        /// The ID of a voter that is below its floor.
+        node: String,
+        /// That voter's free disk space, in bytes.
+        free: u64,
+        /// That voter's minimum of free space, in bytes.
+        floor: u64,
+    },
     /// The log is waiting for disk space for its next segment.
     LogWaitsForSpace,
     /// The state machine could not apply an entry and tries again.

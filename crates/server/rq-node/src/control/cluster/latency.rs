@@ -137,6 +137,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         let (prober, targets) = (node.prober(), node.probe_targets());
         let committed = node.replication.consensus.view().commit_index;
         let applied = node.state.progress.applied().index;
+        let proposed_bytes = node.base.voter_disks.proposed_bytes();
         // A slow probe must not keep a stopped node alive.
         drop(node);
         prober.latencies.retain(|node_id| targets.iter().any(|(target, _)| target == node_id));
@@ -150,6 +151,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
             .set_voter_round_trip(farthest.min(node.replication.consensus.timeouts().lease));
         log_changes(&mut logged, &node.latency_warnings());
         node.track_memory(&reports);
+        node.track_disks(&reports, proposed_bytes);
         node.track_lag(&reports, applied);
         node.follow_priority(&mut preference, &reports, committed).await;
         drop(node);

@@ -5,7 +5,7 @@
 //! | checkpoint | the WAL is beyond [`CHECKPOINT_WAL_BYTES`], or space can be reclaimed | a thread of its own |
 //! | stop if the database or its WAL was removed | every [`CHECKPOINT_INTERVAL`] | the same thread |
 //! | free space, state of the log | every [`POLL_INTERVAL`] | another thread |
-//! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large | a task |
+//! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large for its limit or for the disk | a task |
 //! | VACUUM, optimize | `-auto-vacuum-int`, `-auto-optimize-int` | the same task, through the log |
 //! | end of an upgrade | all members know newer rules than the database has | the same task, through the log |
 //!
@@ -47,6 +47,10 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A partly received database is removed if nothing more of it arrives for this long.
 const ABANDONED_AFTER: Duration = Duration::from_secs(600);
+/// The log is purged early when it takes more than the free space divided by this.
+const FREE_SPACE_PER_LOG_BYTE: u64 = 3;
+/// An early purge keeps the entries that a member lacks, if they are at most this many.
+const CLOSE_ENTRIES: u64 = 1024;
 /// How often the task checks for work that is due.
 const TASK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -116,9 +120,7 @@ impl DiskPoller {
     fn poll_disk(&self) {
         self.log.poll();
         self.progress.set_log_waits_for_space(self.log.health() == Health::WaitingForSpace);
-        if let Some(free) = self.parts.free_bytes() {
-            self.progress.set_free_bytes(free);
-        }
+        self.parts.measure_disk(&self.progress);
     }
 }
 
@@ -223,7 +225,7 @@ impl MaintenanceTask {
 
     async fn snapshot_if_due(&mut self, maintainer: &Maintainer) {
         let log_bytes = maintainer.replication.log.state().bytes_on_disk;
-        let forced = log_bytes > self.snapshots.log_bytes_max;
+        let forced = log_bytes > self.snapshots.log_bytes_max || maintainer.log_crowds_disk();
         let now = tokio::time::Instant::now();
         if now < self.next_snapshot_check && !forced {
             return;
@@ -306,7 +308,7 @@ async fn end_upgrade(maintainer: &Maintainer) -> bool {
 }
 
 async fn timed(maintainer: &Maintainer, maintenance: Maintenance) -> Result<Duration, Error> {
-    maintainer.state.progress.admit_write()?;
+    maintainer.serving.writes.admit()?;
     let began = Instant::now();
     let proposed = maintainer.serving.writes.maintain(maintenance, None, None).await?;
     let failed = proposed.outcome.results.iter().find_map(|result| match &result.outcome {
@@ -392,7 +394,32 @@ impl Maintainer {
         let entries = (state.next - state.first).max(1);
         let entry_bytes = (state.bytes_on_disk / entries).max(1);
         let affordable = self.base.options.snapshots.log_bytes_max / 2 / entry_bytes;
-        self.base.options.snapshots.trailing_entries.min(affordable)
+        let usual = self.base.options.snapshots.trailing_entries.min(affordable);
+        if !self.log_crowds_disk() {
+            return usual;
+        }
+        let free = self.state.progress.free_bytes().unwrap_or(u64::MAX);
+        let affordable = free / FREE_SPACE_PER_LOG_BYTE / 2 / entry_bytes;
+        usual.min(affordable.max(self.close_members_lag()))
+    }
+
+    /// Whether the log takes too much of a nearly full disk, and a purge could remove a segment. The
+    /// reserve of a cluster of directories covers its log.
+    fn log_crowds_disk(&self) -> bool {
+        let log = self.replication.log.state();
+        let free = self.state.progress.free_bytes().unwrap_or(u64::MAX);
+        log.segments > 1
+            && log.bytes_on_disk > free / FREE_SPACE_PER_LOG_BYTE
+            && self.state.space.directory_reserve() == 0
+    }
+
+    /// How many applied entries this leader has yet to send to members that follow it closely. Without those entries
+    /// they would need a snapshot, which a full disk cannot take.
+    fn close_members_lag(&self) -> u64 {
+        let applied = self.state.progress.applied().index;
+        let members = self.replication.consensus.members().into_iter();
+        let lags = members.filter_map(|member| Some(applied.saturating_sub(member.matched?)));
+        lags.filter(|lag| *lag <= CLOSE_ENTRIES).max().unwrap_or(0)
     }
 }
 

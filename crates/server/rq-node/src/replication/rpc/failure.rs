@@ -74,7 +74,9 @@ impl From<Error> for ErrorMessage {
             }
             Error::Cancelled => Self { first: 1, ..with_text(15, error.to_string()) },
             Error::WaitTimeout { index } => Self { first: index, ..plain(9) },
-            Error::DiskFull { free, floor } => Self { first: free, second: floor, ..plain(10) },
+            Error::DiskFull { free, floor, message } => {
+                Self { first: free, second: floor, ..with_text(10, message.unwrap_or_default()) }
+            }
             Error::ApplyStalled { index, reason } => Self { first: index, ..with_text(11, reason) },
             Error::TooLarge { bytes, max } => Self { first: bytes, second: max, ..plain(12) },
             Error::Overloaded => plain(13),
@@ -121,7 +123,8 @@ impl From<ErrorMessage> for Error {
             7 => Self::DeadlineExceeded,
             8 => Self::EnqueueTimeout,
             9 => Self::WaitTimeout { index: first },
-            10 => Self::DiskFull { free: first, floor: second },
+            10 if text.is_empty() => Self::disk_full(first, second),
+            10 => Self::DiskFull { free: first, floor: second, message: Some(text) },
             11 => Self::ApplyStalled { index: first, reason: text },
             12 => Self::TooLarge { bytes: first, max: second },
             13 if first == 1 => Self::Loading,

@@ -222,6 +222,7 @@ fn responses() -> Vec<Bytes> {
         ),
         process: Some(11),
         free_bytes: None,
+        disk_report: None,
         space: None,
         bootstraps: true,
         recovered_from: Vec::new(),
@@ -249,7 +250,7 @@ fn responses() -> Vec<Bytes> {
         RpcResponse::Excluded("it is a copy".to_owned()),
         RpcResponse::Removed(()),
         RpcResponse::from(Error::NotLeader { leader: Some(leader) }),
-        RpcResponse::from(Error::DiskFull { free: 1, floor: 2 }),
+        RpcResponse::from(Error::disk_full(1, 2)),
         RpcResponse::from(Error::OutcomeUnknown("the connection broke".to_owned())),
     ]
     .map(RpcResponse::into_bytes)

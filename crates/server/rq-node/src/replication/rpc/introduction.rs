@@ -12,6 +12,7 @@ use crate::{
         disk_state::DiskState,
         error_codes::{self, ErrorCodes},
         sqlite_version::SqliteVersion,
+        voter_disks::DiskReport,
     },
     replication::raft::Peer,
     state_machine::{parking::ParkingReport, space::SpaceReport},
@@ -160,6 +161,9 @@ pub(crate) struct Metadata {
     /// The memory of the node's machine or container, in bytes.
     #[prost(uint64, optional, tag = "44")]
     pub(crate) memory_bytes: Option<u64>,
+    /// The capacity of the node's disk.
+    #[prost(message, optional, tag = "50")]
+    pub(crate) disk_report: Option<DiskReport>,
 }
 
 impl Metadata {

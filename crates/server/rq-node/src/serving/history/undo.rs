@@ -143,7 +143,7 @@ impl Undo<'_> {
         let lock = self.lock().await?;
         let (creates, preview) = (selection.creates.clone(), selection.preview_steps());
         let mut planner =
-            match self.on_writer(move |writer| writer.schema_for_undo(&creates, &preview)).await? {
+            match self.run_trial(move |writer| writer.schema_for_undo(&creates, &preview)).await? {
                 Ok(schema) => Box::new(Planner::new(*selection, schema)),
                 Err(error) => return failure(error),
             };
@@ -162,7 +162,7 @@ impl Undo<'_> {
         let planner = search.scan(planner.filter.clone(), next..=last, planner).await?;
         let clock_ms = base.environment.clock.now_ms();
         let Plan { mut report, entry, skipped_rows, has_steps } =
-            match self.on_writer(move |writer| writer.plan_undo(*planner, last, clock_ms)).await? {
+            match self.run_trial(move |writer| writer.plan_undo(*planner, last, clock_ms)).await? {
                 Ok(Some(plan)) => plan,
                 Ok(None) => return Ok(None),
                 Err(error) => return failure(error),
@@ -221,7 +221,7 @@ impl Undo<'_> {
         // The rows go into the log, the WAL and the database file.
         let floor = limits.free_bytes_min.saturating_add(3 * bytes as u64);
         if let Some(free) = state.engine.free_bytes_for(floor).filter(|free| *free < floor) {
-            return Err(Error::DiskFull { free, floor });
+            return Err(Error::disk_full(free, floor));
         }
         let expected = entry.base + 1;
         let proposed = writes.batcher.propose_locked(Work::Undo(Box::new(entry)), bytes).await?;
@@ -262,6 +262,20 @@ impl Undo<'_> {
         work: impl FnOnce(&mut Writer) -> T + Send + 'static,
     ) -> Result<T, Error> {
         self.transactions.state.engine.applier.borrow_writer(work).await.ok_or(Error::ShuttingDown)
+    }
+
+    /// Runs work on the writer within the disk space that the entry will have.
+    async fn run_trial<T: Send + 'static>(
+        &self,
+        trial: impl FnOnce(&mut Writer) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let Transactions { writes, replication, .. } = self.transactions;
+        let limit = writes.space.limit(replication.consensus.rules());
+        self.on_writer(move |writer| {
+            writer.limit_trials(limit);
+            trial(writer)
+        })
+        .await
     }
 
     fn local_failure(&self, fault: &LocalError) -> Error {

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     ClientScope, Error,
     base::command::{size, tag::Tag},
-    serving::write::batcher::GroupMember,
+    serving::write::{batcher::GroupMember, space::SpaceUse},
 };
 
 /// The most commits and statements in one turn.
@@ -97,8 +97,10 @@ impl Transactions {
         // In this order, no member overtakes the first IDs of another.
         commits.sort_by_key(|(_, commit)| commit.draw_order);
         let rules = self.replication.consensus.rules();
-        let settings = self.stamper.settings(self.stamper.free_bytes());
+        let disk = self.writes.space.allowance(rules, None);
+        let settings = self.stamper.settings(&disk);
         let validate = move |writer: &mut Writer| {
+            writer.limit_trials(disk.space);
             let transcripts =
                 commits.iter_mut().map(|(_, commit)| (&mut commit.transcript, commit.valid_at));
             let verdicts = if writer.can_dry_run(rules, versioned_extensions()) {
@@ -135,13 +137,13 @@ impl Transactions {
 
     /// Rejects the commits that may no longer be proposed after their wait, and returns the others.
     fn admit_commits(&self, waiting: Vec<(u64, WaitingCommit)>) -> Vec<(u64, WaitingCommit)> {
-        let admission = self.writes.admit().and_then(|()| self.writes.kind.check_accepts_sql());
         let is_loading = self.writes.batcher.holds.is_held();
         let term = self.replication.consensus.term();
         let mut admitted = Vec::new();
         for (ticket, commit) in waiting {
-            if let Err(error) = &admission {
-                commit.respond(Err(error.clone().into()));
+            let admission = self.writes.admit_as(|| SpaceUse::of_transcript(&commit.transcript));
+            if let Err(error) = admission.and_then(|()| self.writes.kind.check_accepts_sql()) {
+                commit.respond(Err(error.into()));
             } else if commit.tag.term != term {
                 commit.respond(Err(Error::LeaderNotFound.into()));
             } else if is_loading {

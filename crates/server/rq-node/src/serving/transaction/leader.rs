@@ -29,7 +29,10 @@ use crate::{
         command::{Stamper, Work},
         observe::{metrics::Metrics, shapes::Shape},
     },
-    serving::read::{LongEntryPolicy, ROUND_TIMEOUT},
+    serving::{
+        read::{LongEntryPolicy, ROUND_TIMEOUT},
+        write::space::{ClusterSpace, SpaceUse},
+    },
 };
 
 /// How often a running statement checks whether it keeps a committed entry from being applied.
@@ -60,6 +63,7 @@ pub(super) struct WriterContext {
     revalidation_max: Duration,
     /// The free space of the disk when it was last polled.
     polled_free_bytes: Option<u64>,
+    space: Arc<ClusterSpace>,
     writer_use: Arc<WriterUse>,
     stamper: Arc<Stamper>,
     metrics: Arc<Metrics>,
@@ -73,7 +77,11 @@ impl Transactions {
         credentials: Option<&Credentials>,
     ) -> Result<Reply, SessionError> {
         self.writes.wait_for_handover(None).await;
-        self.writes.admit()?;
+        self.writes.admit_as(|| match &call.action {
+            Action::Run(step) => SpaceUse::of([&step.statement]),
+            // A commit is admitted again when its statements are known.
+            Action::Lock | Action::Describe(_) | Action::Commit => SpaceUse::Neutral,
+        })?;
         self.writes.kind.check_accepts_sql()?;
         self.writes.check_session_rules()?;
         let id = call.id;
@@ -290,6 +298,7 @@ impl Transactions {
             rules: self.replication.consensus.rules(),
             revalidation_max: self.base.options.transactions.lock_hold,
             polled_free_bytes: self.state.progress.free_bytes(),
+            space: Arc::clone(&self.writes.space),
             writer_use: Arc::clone(&self.writer_use),
             stamper: Arc::clone(&self.stamper),
             metrics: Arc::clone(&self.base.metrics),
@@ -371,6 +380,7 @@ impl Transactions {
     }
 
     async fn propose(&self, transaction: EntryTransaction) -> Result<Reply, SessionError> {
+        self.writes.admit_as(|| SpaceUse::of_transaction(&transaction))?;
         let sizes =
             transaction.steps.iter().map(|(step, _)| crate::base::command::size(&step.statement));
         let bytes = sizes.sum();
@@ -423,7 +433,9 @@ pub(super) fn advance(
         metrics.transactions.revalidations.add(revalidates.into());
         // The commit of a concurrent transaction is validated again, with the current free space.
         let free_bytes = context.polled_free_bytes.filter(|_| call.concurrent.is_some());
-        let settings = stamper.settings(free_bytes.or_else(|| stamper.free_bytes()));
+        let disk = context.space.allowance(*rules, free_bytes);
+        let settings = stamper.settings(&disk);
+        writer.limit_trials(disk.space);
         let start = Instant::now();
         writer.begin_dry_run(transcript, call.valid_at, settings, cancel)?;
         if call.concurrent.is_none() {

@@ -26,22 +26,19 @@
 //! then finds out its outcome (`node/tagged.rs`).
 //!
 //! # Invariants
-//! - A request is in at most one entry. That is proposed again only if Raft refused it without appending it.
+//! - A request runs in at most one entry. It is proposed again only if Raft refused that entry without appending it, or
+//!   if the entry deferred the request for lack of disk space.
 //! - A tagged request is appended only in the term of its tag, and not after it was revoked (`revoked`).
 //! - A request that fails before it is proposed was not done; one whose result is lost afterwards is *outcome unknown*.
 
 use std::{
     hash::{BuildHasher as _, RandomState},
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
+    sync::{Arc, Mutex, atomic::AtomicU64},
     time::Duration,
 };
 
 use rq_history::{Origin, WriteId};
 use rq_sqlite::{EntryRequest, EntryTransaction, Maintenance, MountState};
-use rq_storage::Log;
 use rq_sync::lock;
 use tokio::{
     sync::{Notify, Semaphore, mpsc, oneshot},
@@ -62,6 +59,7 @@ use crate::{
     },
     replication::raft::{consensus::Consensus, log_capacity::has_capacity},
     serving::write::{
+        claim::{Claim, ClaimOnDrop},
         disruptive::{DisruptionRecorder, DisruptiveStatements, mentions_rollback},
         gate::WriteGate,
         holds::Holds,
@@ -72,8 +70,8 @@ use crate::{
         long_entry,
         pipeline::{Pipeline, Slot},
         revoked::RevokedAttempts,
+        space::ClusterSpace,
     },
-    state_machine::progress::Progress,
 };
 
 /// Maximum number of requests in one entry.
@@ -111,25 +109,6 @@ struct Proposal {
     waiter: Waiter,
 }
 
-/// Claimed once, either by the client (to cancel the request) or by the batcher (to propose it). The first one wins.
-#[derive(Clone, Default)]
-struct Claim(Arc<AtomicBool>);
-
-impl Claim {
-    fn take(&self) -> bool {
-        !self.0.swap(true, Ordering::AcqRel)
-    }
-}
-
-/// Cancels the request when its client stops waiting, unless it was already put into an entry.
-struct ClaimOnDrop(Claim);
-
-impl Drop for ClaimOnDrop {
-    fn drop(&mut self) {
-        self.0.take();
-    }
-}
-
 /// A concurrent transaction that is validated for the entry of its group.
 pub(crate) struct GroupMember {
     pub(crate) transaction: EntryTransaction,
@@ -139,6 +118,8 @@ pub(crate) struct GroupMember {
 
 enum WriteItem {
     Request(EntryRequest, Option<Tag>),
+    /// A request that its first entry has deferred. In an entry of its own it has the whole budget.
+    Deferred(EntryRequest, Option<Tag>),
     /// A request that passes holds, and is refused if its change mark is no longer current.
     Conditional(EntryRequest, Option<Tag>, u64),
     Maintenance(Maintenance, Option<Tag>),
@@ -171,9 +152,10 @@ impl WriteItem {
 
     fn tag(&self) -> Option<Tag> {
         match self {
-            Self::Request(_, tag) | Self::Conditional(_, tag, _) | Self::Maintenance(_, tag) => {
-                *tag
-            }
+            Self::Request(_, tag)
+            | Self::Deferred(_, tag)
+            | Self::Conditional(_, tag, _)
+            | Self::Maintenance(_, tag) => *tag,
             Self::Mounts(_, tag) => Some(*tag),
             // All tags are checked again when the entry is appended.
             Self::Group(members) => members.first().map(|member| member.tag),
@@ -187,7 +169,7 @@ impl Batcher {
     pub(crate) fn start(
         consensus: Consensus,
         stamper: Stamper,
-        stores: (Log, Arc<Progress>),
+        space: Arc<ClusterSpace>,
         metrics: Arc<Metrics>,
         gate: Arc<dyn WriteGate>,
         options: &Options,
@@ -208,8 +190,7 @@ impl Batcher {
             waiting,
             consensus,
             stamper,
-            log: stores.0,
-            progress: stores.1,
+            space,
             metrics,
             pipeline: Arc::clone(&pipeline),
             disruptive: Arc::new(Mutex::new(DisruptiveStatements::default())),
@@ -375,7 +356,10 @@ impl Batcher {
             Some(shared) => shared,
             None => self.gate.share(timeout).await?,
         };
-        self.enqueue(item, bytes, since, timeout).await
+        let tag = item.tag();
+        let mut proposed = self.enqueue(item, bytes, since, timeout).await?;
+        let Some(request) = proposed.deferred.take() else { return Ok(proposed) };
+        Box::pin(self.enqueue(WriteItem::Deferred(request, tag), bytes, since, timeout)).await
     }
 
     /// Waits until no hold blocks writes.
@@ -398,16 +382,8 @@ impl Batcher {
         since: Instant,
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
-        let is_exclusive = match &item {
-            WriteItem::Maintenance(..)
-            | WriteItem::Conditional(..)
-            | WriteItem::Step(..)
-            | WriteItem::Locked(_)
-            | WriteItem::Group(_)
-            | WriteItem::ForgetHistory(_)
-            | WriteItem::Mounts(..) => true,
-            WriteItem::Request(request, _) => mentions_rollback(request),
-        };
+        let is_exclusive =
+            !matches!(&item, WriteItem::Request(request, _) if !mentions_rollback(request));
         let deadline = timeout.map(|timeout| since + timeout);
         let units = u32::try_from(bytes / BACKLOG_UNIT_BYTES + 1).unwrap_or(u32::MAX);
         let permit = Arc::clone(&self.backlog).acquire_many_owned(units.min(self.backlog_units));
@@ -447,6 +423,7 @@ impl Batcher {
         };
         if let Ok(Ok(proposed)) = &wait_result
             && proposed.outcome.error.is_none()
+            && !proposed.outcome.is_deferred
         {
             scope.add_writes(&[WriteId::of_request(proposed.index, proposed.request)]);
         }
@@ -463,8 +440,7 @@ struct BatchLoop {
     waiting: mpsc::UnboundedReceiver<Proposal>,
     consensus: Consensus,
     stamper: Stamper,
-    log: Log,
-    progress: Arc<Progress>,
+    space: Arc<ClusterSpace>,
     metrics: Arc<Metrics>,
     pipeline: Arc<Pipeline>,
     disruptive: Arc<Mutex<DisruptiveStatements>>,
@@ -490,7 +466,7 @@ impl BatchLoop {
                 self.refuse(first, &mut next);
                 continue;
             };
-            long_entry::wait_for_end(&self.progress, &self.consensus).await;
+            long_entry::wait_for_end(&self.space.state.progress, &self.consensus).await;
             let batch = self.collect(first, &mut next);
             self.pipeline.requests_taken(batch.len());
             self.send(batch, slot).await;
@@ -543,21 +519,14 @@ impl BatchLoop {
 
     fn needs_own_entry(&self, proposal: &Proposal) -> bool {
         proposal.is_exclusive
-            || match &proposal.item {
-                WriteItem::Maintenance(..)
-                | WriteItem::Conditional(..)
-                | WriteItem::Step(..)
-                | WriteItem::Locked(_)
-                | WriteItem::Group(_)
-                | WriteItem::ForgetHistory(_)
-                | WriteItem::Mounts(..) => true,
-                WriteItem::Request(request, _) => lock(&self.disruptive).contains(request),
-            }
+            || matches!(&proposal.item, WriteItem::Request(request, _)
+                if lock(&self.disruptive).contains(request))
     }
 
     /// Builds an entry from the requests that were neither cancelled nor revoked, and proposes it.
     async fn send(&self, batch: Vec<Proposal>, slot: Slot) {
         let now = Instant::now();
+        let bytes = batch.iter().map(|proposal| proposal.bytes as u64).sum();
         let mut requests = Vec::with_capacity(batch.len());
         let mut waiters = Vec::with_capacity(batch.len());
         let (mut work, mut tags, mut origins) = (None, Vec::new(), Vec::new());
@@ -581,9 +550,9 @@ impl BatchLoop {
                     waiter.respond(Err(Error::Request(STALE_MARK.to_owned())));
                     continue;
                 }
-                WriteItem::Request(request, _) | WriteItem::Conditional(request, ..) => {
-                    requests.push(request);
-                }
+                WriteItem::Request(request, _)
+                | WriteItem::Deferred(request, _)
+                | WriteItem::Conditional(request, ..) => requests.push(request),
                 WriteItem::Maintenance(maintenance, _) => {
                     work = Some(Work::Maintenance(maintenance));
                 }
@@ -617,8 +586,8 @@ impl BatchLoop {
         }
         drop(revoked);
         if !waiters.is_empty() {
-            self.propose(work.unwrap_or(Work::Batch(requests)), &tags, origins, waiters, slot)
-                .await;
+            let work = work.unwrap_or(Work::Batch(requests));
+            self.propose(work, bytes, &tags, origins, waiters, slot).await;
         }
     }
 
@@ -627,6 +596,7 @@ impl BatchLoop {
     async fn propose(
         &self,
         work: Work,
+        bytes: u64,
         tags: &[Option<Tag>],
         origins: Vec<Origin>,
         waiters: Vec<Waiter>,
@@ -645,8 +615,6 @@ impl BatchLoop {
         let write_count = writes.then(|| self.write_count.clone());
         self.metrics.batches.add(1);
         self.metrics.batched_requests.add(tags.len() as u64);
-        // Measure now: between two periodic checks, fast writers could use up the free-space reserve.
-        let free = self.stamper.free_bytes().inspect(|free| self.progress.set_free_bytes(*free));
         let tagged: Vec<Tag> = tags.iter().flatten().copied().collect();
         let logged = if tagged.is_empty() {
             Vec::new()
@@ -655,20 +623,20 @@ impl BatchLoop {
         };
         let (rules, may_lead) = self.consensus.rules_for(self.stamper.environment().sqlite());
         if work.runs_sql() && !may_lead {
-            return waiters.into_iter().for_each(|it| it.respond(Err(Error::LeaderNotFound)));
+            return Waiter::refuse_all(waiters, &Error::LeaderNotFound);
         }
-        let payload = self.stamper.stamp(work, logged, origins, rules, free);
+        let payload = match self.space.allowance_for(&work, bytes, rules) {
+            Ok(disk) => self.stamper.stamp(work, logged, origins, rules, disk),
+            Err(error) => return Waiter::refuse_all(waiters, &error),
+        };
         debug_assert!(
             payload.command().is_ok_and(|command| command
                 .sqlite()
                 .is_none_or(|it| it == self.stamper.environment().sqlite())),
             "an entry names the SQLite under which it was proposed"
         );
-        if !has_capacity(&self.log, payload.bytes().len() as u64).await {
-            for waiter in waiters {
-                waiter.respond(Err(self.progress.disk_full()));
-            }
-            return;
+        if !has_capacity(&self.space.replication.log, payload.bytes().len() as u64).await {
+            return Waiter::refuse_all(waiters, &self.space.state.progress.disk_full());
         }
         let recorder = DisruptionRecorder {
             command: payload.command().ok(),

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use rq_sqlite::{Applied, RequestOutcome};
+use rq_sqlite::{Applied, EntryRequest, RequestOutcome};
 use rq_sync::lock;
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, mpsc, oneshot},
@@ -46,6 +46,8 @@ pub(crate) struct ProposalOutcome {
     pub(crate) outcome: RequestOutcome,
     /// The index of the log entry that carried the request.
     pub(crate) index: u64,
+    /// The request, if the entry has deferred it. The batcher then proposes it again.
+    pub(super) deferred: Option<EntryRequest>,
 }
 
 /// A waiting client: the channel for its result, and its share of the backlog, which is held until then.
@@ -58,6 +60,13 @@ impl Waiter {
     /// Wakes the client in `Batcher::submit`, unless it has stopped waiting.
     pub(super) fn respond(self, result: Result<ProposalOutcome, Error>) {
         drop(self.response.send(result));
+    }
+
+    /// Fails all requests of an entry.
+    pub(super) fn refuse_all(waiters: Vec<Self>, error: &Error) {
+        for waiter in waiters {
+            waiter.respond(Err(error.clone()));
+        }
     }
 }
 
@@ -164,11 +173,17 @@ impl PendingEntry {
             Ok((Applied { requests }, index)) => {
                 self.recorder.record(&requests);
                 for (request, (waiter, outcome)) in waiters.into_iter().zip(requests).enumerate() {
-                    waiter.respond(Ok(ProposalOutcome { request, outcome, index }));
+                    let deferred = if outcome.is_deferred { self.request(request) } else { None };
+                    waiter.respond(Ok(ProposalOutcome { request, outcome, index, deferred }));
                 }
             }
-            Err(error) => waiters.into_iter().for_each(|waiter| waiter.respond(Err(error.clone()))),
+            Err(error) => Waiter::refuse_all(waiters, &error),
         }
+    }
+
+    /// A copy of the entry's request with this number.
+    fn request(&self, number: usize) -> Option<EntryRequest> {
+        self.payload.command().ok()?.requests()?.get(number).cloned()
     }
 }
 

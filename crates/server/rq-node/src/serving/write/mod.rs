@@ -1,11 +1,12 @@
 //! Writes: from a client's request to a proposal and its result.
 //!
 //! A write is refused before anything is proposed if the node is stopping, or if there is
-//! too little disk space. A request that is exactly one VACUUM, ANALYZE, REINDEX or `PRAGMA optimize` becomes
+//! too little disk space (`space`). A request that is exactly one VACUUM, ANALYZE, REINDEX or `PRAGMA optimize` becomes
 //! maintenance. VACUUM cannot run in the transaction of an entry, so a request that has it among other statements
 //! becomes several entries (`parts`). Everything else goes to the batcher unchanged.
 
 pub(crate) mod batcher;
+mod claim;
 mod disruptive;
 pub(crate) mod gate;
 pub(crate) mod holds;
@@ -15,6 +16,7 @@ mod lost;
 pub(crate) mod parts;
 mod pipeline;
 mod revoked;
+pub(crate) mod space;
 
 use std::{
     sync::{
@@ -42,7 +44,11 @@ use crate::{
     serving::{
         hosting::leases::MountLeases,
         kind::KindCache,
-        write::{batcher::Batcher, in_flight::ProposalOutcome},
+        write::{
+            batcher::Batcher,
+            in_flight::ProposalOutcome,
+            space::{ClusterSpace, SpaceUse},
+        },
     },
     state_machine::{StateLayer, current_entry::LONG_ENTRY},
 };
@@ -54,6 +60,7 @@ const HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Accepts writes while this node is the leader.
 pub(crate) struct Writes {
     pub(crate) batcher: Batcher,
+    pub(crate) space: Arc<ClusterSpace>,
     pub(crate) leases: Arc<MountLeases>,
     pub(crate) kind: KindCache,
     /// Whether the cluster still waits for its initial database to be installed.
@@ -93,7 +100,7 @@ impl Writes {
             timeout = timeout.into_iter().chain(self.base.options.limits.write_wait_max).min();
         }
         let _same_kind = self.kind.transition.read().await;
-        self.admit()?;
+        self.admit_as(|| SpaceUse::of_request(&request.statements))?;
         self.kind.admit(&request.statements)?;
         if session.is_some() {
             self.check_session_rules()?;
@@ -160,19 +167,22 @@ impl Writes {
 
     /// Checks that this node is the leader, and may accept writes now.
     pub(crate) fn admit(&self) -> Result<(), Error> {
+        self.admit_as(|| SpaceUse::Grows)
+    }
+
+    /// Like [`Self::admit`], but below the limit of free space, `classify` decides: work is then
+    /// admitted unless it is [`SpaceUse::Grows`].
+    pub(crate) fn admit_as(&self, classify: impl FnOnce() -> SpaceUse) -> Result<(), Error> {
         self.base.options.check_own_database()?;
-        if self.state.progress.is_short_of_space()
-            && self.state.history.used_bytes.load(Ordering::Relaxed) > 0
-        {
+        if self.state.progress.is_short_of_space() && self.state.history.used_bytes() > 0 {
             self.state.history.enforce_limit();
-            if let Some(free) = self.state.engine.free_bytes() {
-                self.state.progress.set_free_bytes(free);
-            }
+            self.state.engine.measure_disk(&self.state.progress);
         }
-        self.state.progress.admit_write()?;
+        self.state.progress.check_writable()?;
         if !self.replication.consensus.leads() || !self.may_lead() {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
+        self.space.admit(classify)?;
         if self.awaits_initial_database.load(Ordering::Relaxed) || self.state.progress.awaits_copy()
         {
             return Err(Error::NotReady);
@@ -213,7 +223,7 @@ impl Writes {
         }
     }
 
-    /// Proposes a maintenance command. A VACUUM is refused if the disk has no space for it.
+    /// Proposes a maintenance command. A VACUUM is refused if a voter has no space for it.
     pub(crate) async fn maintain(
         &self,
         maintenance: Maintenance,
@@ -221,7 +231,7 @@ impl Writes {
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
         if matches!(maintenance, Maintenance::Vacuum { .. }) {
-            self.state.engine.check_space_for_vacuum(self.state.space.directory_reserve())?;
+            Box::pin(self.space.check_vacuum()).await?;
         }
         self.batcher.maintain(maintenance, tag, timeout).await
     }

@@ -73,6 +73,10 @@ impl Attempts {
     pub(super) fn record(&self, id: EntryId, tags: &[Tag], applied: &Applied) {
         let mut state = lock(&self.state);
         for (position, tag) in tags.iter().enumerate() {
+            // The leader proposes a deferred request again, with the same tag.
+            if applied.requests.get(position).is_some_and(|outcome| outcome.is_deferred) {
+                continue;
+            }
             if let Some(status) = state.status(tag) {
                 debug_assert_eq!(tag.term, id.term, "an attempt is appended only in its term");
                 debug_assert!(

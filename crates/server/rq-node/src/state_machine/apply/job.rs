@@ -131,6 +131,7 @@ fn entry_without_sql(id: EntryId, operation: Operation<'_>) -> Entry<'_> {
         rules: OLDEST_RULES,
         extensions: &[],
         floors: &[],
+        space: None,
         operation,
     }
 }

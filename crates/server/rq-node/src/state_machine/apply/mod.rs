@@ -31,6 +31,7 @@ mod backlog;
 mod check_entries;
 pub(crate) mod commits;
 pub(crate) mod durability;
+mod full_disk;
 pub(crate) mod incoming_loads;
 mod install;
 mod job;

@@ -40,17 +40,30 @@ impl StallGuard {
             );
             self.stalled = true;
         }
-        self.progress.set_apply_stalled(Some(Stall {
-            index,
-            reason: fault.to_string(),
-            remedy: None,
-            disk_full: fault.kind == LocalKind::DiskFull,
-        }));
+        let disk_full = fault.kind == LocalKind::DiskFull;
+        let remedy = self.cancel_remedy().filter(|_| disk_full);
+        let reason = match &remedy {
+            Some(remedy) => format!("{fault}. {remedy}"),
+            None => fault.to_string(),
+        };
+        self.progress.set_apply_stalled(Some(Stall { index, reason, remedy, disk_full }));
         if self.progress.is_stopping() {
             return Err(format!("stopped while entry {index} waited: {fault}"));
         }
         thread::sleep(RETRY_DELAY);
         Ok(())
+    }
+
+    /// The advice for a full disk, if the entry that waits can be cancelled.
+    fn cancel_remedy(&self) -> Option<String> {
+        let index = self.index;
+        let (entry, _) = self.progress.entry_running_for(Duration::ZERO)?;
+        (entry.index == index && entry.cancel_refusal().is_none()).then(|| {
+            format!(
+                "Free disk space on that node (rqctl runbook full-disk). If no node has applied \
+                 the write, this cancels it: rqctl query cancel {index}"
+            )
+        })
     }
 
     /// Clears the reported fault after the operation has succeeded.

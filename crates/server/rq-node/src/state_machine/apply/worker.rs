@@ -11,6 +11,7 @@ use super::{
     attempts::Attempts,
     backlog::WaitingEntries,
     check_entries::CheckEntries,
+    full_disk::SpaceRecovery,
     install::LoadStepEffect,
     job::{Content, DeferredEntries, Job},
     respond_to_client,
@@ -248,6 +249,9 @@ impl Worker {
                 self.check_entries.applied(writer, command.clock_ms());
             }
         }
+        if let Some(writer) = &self.writer {
+            self.progress.set_database_bytes(writer.database_bytes());
+        }
         self.progress.set_applied(job.id, now_ms);
         if let Some(respond) = job.respond {
             report(ApplyEvent::Applied(respond, applied));
@@ -364,6 +368,26 @@ impl Worker {
         if self.writer.as_ref().is_some_and(|writer| writer.has_extension_beyond(entry)) {
             self.reopen_database(id.index)?;
         }
+        let mut applied = match self.apply_with_retries(job, entry, wanted, faults, report)? {
+            JobOutcome::Applied(applied) => applied,
+            parked @ JobOutcome::Parked(_) => return Ok(parked),
+        };
+        if has_forgotten || command.is_some_and(|command| command.step().is_some()) {
+            applied.requests = vec![RequestOutcome { error: refused, ..RequestOutcome::default() }];
+        }
+        Ok(JobOutcome::Applied(applied))
+    }
+
+    /// Applies an entry on the writer, and repeats that after local faults.
+    fn apply_with_retries(
+        &mut self,
+        job: &Job,
+        entry: &Entry<'_>,
+        wanted: bool,
+        faults: FaultPolicy,
+        report: &mut dyn FnMut(ApplyEvent),
+    ) -> Result<JobOutcome, String> {
+        let (id, command) = (job.id, job.command());
         let interrupt = self.begin_applying(job);
         let writer = self.writer.as_mut().ok_or("the database is not open")?;
         writer.set_interrupt(interrupt);
@@ -376,8 +400,11 @@ impl Worker {
             self.history.skip_entry();
             None
         });
+        let (mut recovery, stores) =
+            (SpaceRecovery::default(), (&*self.history, &*self.durability));
         loop {
             self.parking.begin_attempt(id.index);
+            writer.set_capacity(self.progress.capacity());
             #[cfg(not(test))]
             let apply = || writer.apply(entry, wanted);
             #[cfg(test)]
@@ -388,15 +415,10 @@ impl Worker {
                 self.parking.forget_crashes();
             }
             match attempt {
-                Ok(mut applied) => {
+                Ok(applied) => {
                     stall.end();
                     writer.set_history(None);
                     self.history.commit(id.index);
-                    let is_step = matches!(command, Some(command) if command.step().is_some());
-                    let outcome = RequestOutcome { error: refused, ..RequestOutcome::default() };
-                    if is_step || has_forgotten {
-                        applied.requests = vec![outcome];
-                    }
                     return Ok(JobOutcome::Applied(applied));
                 }
                 Err(ApplyError::Interrupted) => {
@@ -407,6 +429,11 @@ impl Worker {
                 Err(ApplyError::Persistent(fault)) => {
                     stall.end();
                     return Ok(JobOutcome::Parked(self.parking.obstacle(id.index, fault.message)));
+                }
+                Err(ApplyError::Local(fault))
+                    if recovery.free_space(&fault, entry, writer, stores) =>
+                {
+                    self.metrics.apply_retries.add(1);
                 }
                 Err(ApplyError::Local(fault)) if faults == FaultPolicy::Retry => {
                     self.metrics.apply_retries.add(1);

@@ -114,6 +114,11 @@ impl History {
         }
     }
 
+    /// The disk space that the history takes, and would give up for writes.
+    pub(crate) fn used_bytes(&self) -> u64 {
+        self.used_bytes.load(Ordering::Relaxed)
+    }
+
     /// Removes all records, because the database that they describe was wrong.
     pub(crate) fn discard(&self) {
         self.remove_oldest_while(|| true);

@@ -144,14 +144,13 @@ async fn a_statement_cannot_outgrow_the_free_space() {
     let node = Node::open_alone(options(directory.path()), environment).await.unwrap();
     wait_ready(&node).await;
     done(&node, &["CREATE TABLE t (x)"]).await;
-    disks.files.set_free_space(Some(100_000_000));
+    disks.files.set_free_space(Some(75_000_000));
     let refused = node.execute_here(write(&[LARGE, "INSERT INTO t VALUES (1)"])).await.unwrap();
     let Outcome::Error(error) = &refused.results[0].outcome else { panic!("{refused:?}") };
-    assert!(error.message.contains("more than 4096 pages"), "{error:?}");
+    assert!(error.message.contains("would write more than 2"), "{error:?}");
     assert!(matches!(refused.results[1].outcome, Outcome::Done { .. }), "{refused:?}");
     assert_eq!(number(&node, "SELECT count(*) FROM t").await, 1);
-    // Small writes are rejected only when free space is below the configured minimum.
-    disks.files.set_free_space(Some(2));
+    disks.files.set_free_space(Some(3_000_000));
     done(&node, &["INSERT INTO t VALUES (zeroblob(100000))"]).await;
     disks.files.set_free_space(None);
     done(&node, &[LARGE]).await;

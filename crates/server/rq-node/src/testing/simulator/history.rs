@@ -188,6 +188,7 @@ fn apply(
         rules,
         extensions: &[],
         floors: &[],
+        space: None,
         operation,
     };
     let entry = match recorded {

@@ -25,6 +25,7 @@ pub(crate) mod switchboard;
 pub(crate) mod threads;
 pub(crate) mod transfers;
 pub(crate) mod versions;
+pub(crate) mod volume;
 pub(crate) mod watch;
 pub(crate) mod workload;
 pub(crate) mod world;

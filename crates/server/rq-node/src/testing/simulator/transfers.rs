@@ -186,6 +186,7 @@ impl Party {
                 rules,
                 extensions: &[],
                 floors: &[],
+                space: None,
                 operation,
             };
             writer.apply(&entry, true).unwrap();

@@ -6,7 +6,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::AtomicBool},
 };
 
 use rq_sqlite::{FaultDisk, FileKind};
@@ -17,6 +17,7 @@ use crate::{
     Environment,
     testing::simulator::{
         node::simulated, pace::Pace, poison::Poison, seeded::Seeded, versions::HeldEffects,
+        volume::Volume,
     },
 };
 
@@ -58,6 +59,10 @@ pub(crate) struct World {
     pub(crate) poison: Mutex<Poison>,
     pub(crate) pace: Mutex<Option<Pace>>,
     pub(crate) effects: Mutex<HeldEffects>,
+    /// The file system, if its size is limited.
+    pub(crate) volume: Mutex<Option<Volume>>,
+    /// Whether its size was ever limited.
+    pub(crate) had_volume: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -209,7 +214,9 @@ impl rq_storage::FaultHook for World {
         while kind == OperationKind::Sync && lock(&self.state).log_held {
             std::thread::sleep(std::time::Duration::from_millis(1));
         }
-        let full = kind == OperationKind::Create && lock(&self.state).no_new_files;
+        let overflows = kind == OperationKind::Write
+            && lock(&self.volume).as_mut().is_some_and(|it| !it.admits(path, offset + length));
+        let full = overflows || kind == OperationKind::Create && lock(&self.state).no_new_files;
         match self.before(writes, path, &(kind, offset, length)) {
             Injection::Proceed if full => Verdict::Fail(std::io::ErrorKind::StorageFull),
             Injection::Proceed => Verdict::Proceed,
@@ -218,6 +225,10 @@ impl rq_storage::FaultHook for World {
             Injection::Fail => Verdict::Fail(std::io::ErrorKind::Other),
             Injection::Full => Verdict::Fail(std::io::ErrorKind::StorageFull),
         }
+    }
+
+    fn free_space(&self) -> Option<u64> {
+        lock(&self.volume).as_ref().map(Volume::free_bytes)
     }
 }
 
@@ -233,7 +244,16 @@ impl rq_sqlite::FaultHook for World {
         if operation.kind == OperationKind::Sync && lock(&self.state).database_syncs_fail {
             return Verdict::Fail;
         }
-        let full = writes && lock(&self.state).database_full;
+        let mut full = writes && lock(&self.state).database_full;
+        if let OperationKind::Write { offset, length } = operation.kind
+            && let Some(volume) = lock(&self.volume).as_mut()
+        {
+            let end = offset + length as u64;
+            full |= !match operation.file {
+                FileKind::Temporary => volume.admits_temporary(offset, end),
+                _ => volume.admits(path, end),
+            };
+        }
         match self.before(writes, path, &operation.kind) {
             Injection::Proceed if full => Verdict::DiskFull,
             Injection::Proceed => Verdict::Proceed,

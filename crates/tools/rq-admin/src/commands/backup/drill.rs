@@ -23,7 +23,7 @@ use super::{
 use crate::{
     Context,
     backup::{
-        catalog::{self, BackupFile, TestResult},
+        catalog::{self, TestResult},
         input::BackupInput,
         inspector::Kind,
         integrity::{check_integrity, lack_of_resources},

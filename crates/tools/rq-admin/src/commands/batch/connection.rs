@@ -139,6 +139,15 @@ impl Connection {
         lagging
     }
 
+    /// Requests the status of each running member.
+    pub(super) fn member_statuses(
+        &self,
+    ) -> impl Iterator<Item = impl Future<Output = Option<MemberStatus>>> {
+        self.members.iter().map(async |(_, client)| {
+            Some(MemberStatus::read(timeout(MEMBER_TIMEOUT, client.status()).await.ok()?.ok()?))
+        })
+    }
+
     /// Runs queries in order, and returns the rows of each.
     pub(super) async fn read<const N: usize>(
         &self,

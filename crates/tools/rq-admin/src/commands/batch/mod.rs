@@ -6,6 +6,7 @@
 mod job;
 mod plan;
 mod report;
+mod undo_space;
 
 mod connection;
 mod key;
@@ -90,7 +91,7 @@ async fn prepare(
     connection: &mut Connection,
 ) -> Result<Plan, Failure> {
     let mut retries = Retries::new(Duration::ZERO, args.retries);
-    let plan = loop {
+    let mut plan = loop {
         let failure = match Plan::make(connection, args).await {
             Ok(plan) => break plan,
             Err(failure) => failure,
@@ -116,6 +117,7 @@ async fn prepare(
             failure.message
         ));
     }
+    plan.undo_note = Box::pin(undo_space::note(connection, &plan)).await;
     Ok(plan)
 }
 

@@ -36,6 +36,8 @@ pub(super) struct Plan {
     pub(super) position: Position,
     /// The number of rows that match, unless counting them takes too long.
     pub(super) rows: Option<u64>,
+    /// Says that the history has no space for the job.
+    pub(super) undo_note: Option<String>,
 }
 
 impl Plan {
@@ -59,7 +61,7 @@ impl Plan {
             return Err(lost_position(&queries));
         }
         let Some(range) = &position.range else {
-            return Ok(Self { queries, position, rows: Some(0) });
+            return Ok(Self { queries, position, rows: Some(0), undo_note: None });
         };
         let condition = format!("{} AND {}", queries.matches(), within(&queries, range));
         let rows =
@@ -67,7 +69,7 @@ impl Plan {
                 Err(error) if error.is_query_timeout() => None,
                 counted => Some(integer(&counted?[0])?.unsigned_abs()),
             };
-        Ok(Self { queries, position, rows })
+        Ok(Self { queries, position, rows, undo_note: None })
     }
 
     /// The change in one line, for the prompt.
@@ -95,6 +97,7 @@ impl Plan {
         if self.queries.ignores_foreign_keys {
             notes.push(format!("Foreign keys refer to {table}, and are enforced only with --fk"));
         }
+        notes.extend(self.undo_note.clone());
         notes
     }
 }

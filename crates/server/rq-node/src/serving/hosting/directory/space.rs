@@ -78,7 +78,7 @@ impl VoterSpace {
     }
 
     pub(super) fn disk_full(&self) -> Error {
-        Error::DiskFull { free: self.limiting_report.free, floor: self.limiting_report.reserve }
+        Error::disk_full(self.limiting_report.free, self.limiting_report.reserve)
     }
 
     /// Records that a batch has changed the usage by `growth`, and has stored at most `stored` bytes.

@@ -132,9 +132,11 @@ impl Mounts {
         let floor = self.base.options.limits.free_bytes_min.saturating_add(3 * bytes);
         let is_short = self.state.progress.free_bytes().is_some_and(|free| free < floor);
         match is_short.then(|| self.state.engine.free_bytes_for(floor)).flatten() {
-            Some(free) if free < floor => Err(Error::DiskFull { free, floor }.into()),
-            _ => Ok(self.writes.admit()?),
+            Some(free) if free < floor => return Err(Error::disk_full(free, floor).into()),
+            _ => self.writes.admit()?,
         }
+        let rejection = |message| Outcome::rejected(RejectionKind::Full, message);
+        self.writes.space.check_pages(bytes).map_err(rejection).map_err(CommitFailure::Final)
     }
 
     /// Whether the members know different apply rules, or run different versions of SQLite.

@@ -160,7 +160,10 @@ async fn leadership_moves_to_the_member_with_free_space_and_stays_there() {
     let term = tight.node(2).status().raft.term;
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert!(tight.node(2).is_leader() && tight.node(2).status().raft.term == term);
-    insert(&second, 2).await.unwrap();
+    // Writes need a majority with space.
+    refuses(&second).await;
+    tight.fill(0, false);
+    insert_in_the_end(&second, 2).await;
     tight.cluster.close().await;
 }
 

@@ -113,16 +113,18 @@ fn a_cancel_that_cannot_succeed_interrupts_nobody() {
 
 #[test]
 fn reads_pass_a_long_write_unless_the_members_stay_compatible_with_0_7() {
-    for (release, expected) in [("0.7", None), ("0.8", Some(false))] {
-        let adjust = move |options: &mut crate::Options| {
-            options.snapshots.entries = 1_000_000;
-            options.compatible_with = release.parse().ok();
-        };
+    fn stay_compatible<const MINOR: u8>(options: &mut crate::Options) {
+        options.snapshots.entries = 1_000_000;
+        options.compatible_with = format!("0.{MINOR}").parse().ok();
+    }
+    let cases: [(_, fn(&mut crate::Options), _); 2] =
+        [("0.7", stay_compatible::<7>, None), ("0.8", stay_compatible::<8>, Some(false))];
+    for (release, adjust, expected) in cases {
         of_three_with(adjust, &async |story| {
             seconds(1).await;
             let (_, write) = story.begin_long_write(0).await;
             for position in 0..3 {
-                let seen = story.sees_long_write(position, crate::Level::Linearizable).await;
+                let seen = story.sees_long_write(position, Level::Linearizable).await;
                 assert_eq!(seen, expected, "{release}, node {position}");
             }
             story.finish_long_write(0..3).await;

@@ -1,5 +1,6 @@
 //! Scripted scenarios in the simulated cluster, each with an exact expected outcome.
 
+mod budgets;
 mod cancels;
 mod directories;
 mod drains;

@@ -1,6 +1,9 @@
 //! A simulated machine: its disks, and a node process that can crash and restart on them.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use rq_storage::LogOptions;
 use tempfile::TempDir;
@@ -17,6 +20,7 @@ use crate::{
         },
         seeded::Seeded,
         versions::Release,
+        volume::Volume,
         world::{Disks, Event, Fate, scratch_directory},
     },
 };
@@ -77,6 +81,13 @@ impl Machine {
 
     pub(crate) fn address(&self) -> String {
         address(&self.name)
+    }
+
+    /// Resizes the disk so that this many bytes are free; `None` removes the limit.
+    pub(crate) fn resize_disk(&self, free: Option<u64>) {
+        let volume = free.map(|free| Volume::with_free_space(self.directory.path(), free));
+        self.disks.world.had_volume.fetch_or(volume.is_some(), Ordering::Relaxed);
+        *rq_sync::lock(&self.disks.world.volume) = volume;
     }
 
     /// Starts recording all file operations.
@@ -213,7 +224,10 @@ impl Machine {
             return Some("its disks stopped".to_owned());
         }
         let reason = life.node.inner().state.progress.stopped()?;
-        assert!(self.disks.world.happened().is_some(), "{} stopped: {reason}", self.name);
+        let world = &self.disks.world;
+        let ran_out_of_space =
+            world.had_volume.load(Ordering::Relaxed) && reason.contains("disk is full");
+        assert!(ran_out_of_space || world.happened().is_some(), "{} stopped: {reason}", self.name);
         Some(reason)
     }
 

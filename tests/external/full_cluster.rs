@@ -1,0 +1,153 @@
+//! Three nodes on three small file systems: no write stalls them, and the operator can delete.
+
+use std::{process::Command, thread, time::Duration};
+
+use rq_tests::{Node, Response, mount::wait_until};
+use serde_json::json;
+
+use crate::{Suite, desk::Desk, full_disk::Disk, isolation::on_own_machine};
+
+const MB: u64 = 1_000_000;
+/// The rows of `events` take 57 MB, and every page has one of each kind.
+const EVENTS: &str = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 56000)
+    INSERT INTO events (at, kind, payload)
+    SELECT date('now', ((i - 56000) / 100) || ' days'), i % 4, zeroblob(900) FROM c";
+const SCATTERED_DELETE: &str = "DELETE FROM events WHERE kind = 1";
+const SMALL_INSERT: &str = "INSERT INTO small VALUES (1)";
+
+/// Defines the tests of this module, each of which has its own mounts.
+macro_rules! isolated_suites {
+    ($($test:ident),* $(,)?) => {
+        vec![$(Suite {
+            name: concat!("full_cluster::", stringify!($test)),
+            need: || Disk::mount().map(drop),
+            run: || on_own_machine(concat!("full_cluster::", stringify!($test)), $test),
+        }),*]
+    };
+}
+
+/// The tests of this module.
+pub(crate) fn suites() -> Vec<Suite> {
+    isolated_suites![
+        a_delete_that_does_not_fit_fails_and_runs_in_batches,
+        a_vacuum_needs_the_space_on_every_voter,
+        status_names_the_cancel_when_another_program_takes_the_space,
+    ]
+}
+
+/// A cluster whose first node is the leader. The nodes are dropped before their disks.
+struct SmallCluster {
+    nodes: Vec<Node>,
+    disks: Vec<Disk>,
+    desk: Desk,
+}
+
+impl SmallCluster {
+    fn start(free_space_limit: &str) -> Self {
+        let disks = Vec::from_iter((0..3).map(|_| Disk::mount().unwrap()));
+        let mut nodes: Vec<Node> = Vec::new();
+        for (id, disk) in ["n1", "n2", "n3"].into_iter().zip(&disks) {
+            resize(disk, 600 * MB);
+            let mut flags = vec!["-node-id", id, "-limit-free-space", free_space_limit];
+            flags.extend(nodes.first().into_iter().flat_map(|first| ["-join", first.raft_addr()]));
+            let node = disk.builder(&flags).start();
+            nodes.push(node);
+        }
+        let mut desk = Desk::new();
+        desk.connect(&nodes[0]);
+        desk.ok("rqctl wait healthy");
+        let events = "CREATE TABLE events (id INTEGER PRIMARY KEY, at, kind, payload)";
+        nodes[0].execute(&json!(["CREATE TABLE small (x)", events, EVENTS]).to_string());
+        let cluster = Self { nodes, disks, desk };
+        cluster.await_write_on_every_node();
+        for node in &cluster.nodes {
+            let size = |name| node.directory().join(name).metadata().unwrap().len();
+            wait_until("the rows are checkpointed", || size("db.sqlite") > 56 * MB);
+        }
+        cluster
+    }
+
+    fn write(&self, sql: &str) -> Response {
+        self.nodes[0].post("/db/execute", json!([sql]).to_string())
+    }
+
+    /// Resizes a disk so that this much is free beside the WAL, which the node can empty.
+    fn leave_free(&self, number: usize, free: u64) {
+        let space = rustix::fs::statvfs(self.disks[number].path()).unwrap();
+        let used = (space.f_blocks - space.f_bfree) * space.f_frsize;
+        let wal = self.nodes[number].directory().join("db.sqlite-wal").metadata().unwrap().len();
+        resize(&self.disks[number], used + MB);
+        wait_until("the WAL is truncated", || {
+            self.nodes[number].directory().join("db.sqlite-wal").metadata().unwrap().len() < MB
+        });
+        resize(&self.disks[number], used - wal + free);
+    }
+
+    /// Writes a row once that is admitted, and waits until every node has applied it.
+    fn await_write_on_every_node(&self) {
+        wait_until("a write is admitted", || self.write(SMALL_INSERT).status == 200);
+        let rows = self.nodes[0].value("SELECT count(*) FROM small");
+        for node in &self.nodes {
+            wait_until("every node applies the write", || {
+                let response =
+                    node.post("/db/query?level=none", r#"["SELECT count(*) FROM small"]"#);
+                response.json()["results"][0]["values"][0][0] == rows
+            });
+        }
+    }
+}
+
+fn resize(disk: &Disk, bytes: u64) {
+    let mut mount = Command::new("mount");
+    mount.args(["-o", &format!("remount,size={bytes}")]).arg(disk.path());
+    assert!(mount.status().unwrap().success());
+}
+
+fn a_delete_that_does_not_fit_fails_and_runs_in_batches() {
+    let cluster = SmallCluster::start("4MiB");
+    (0..3).for_each(|number| cluster.leave_free(number, 30 * MB));
+    cluster.await_write_on_every_node();
+    let text = cluster.write(SCATTERED_DELETE).text();
+    assert!(text.contains("while node n") && text.contains("rqctl batch"), "{text}");
+    cluster.await_write_on_every_node();
+    // A batch of 10,240 rows changes 42 MB of pages, so the job must halve its batches.
+    let batch = format!("rqctl batch '{SCATTERED_DELETE}' --yes --batch-time 1h --pause 0s");
+    cluster.desk.expect(&batch, 0, "14,000 rows of events deleted");
+    cluster.await_write_on_every_node();
+}
+
+fn a_vacuum_needs_the_space_on_every_voter() {
+    let cluster = SmallCluster::start("4MiB");
+    cluster.leave_free(2, 30 * MB);
+    let refusal = cluster.write("VACUUM");
+    let text = refusal.text();
+    assert!(
+        refusal.status == 507 && text.contains("node n3") && text.contains("rqctl shrink"),
+        "{text}"
+    );
+    cluster.await_write_on_every_node();
+}
+
+fn status_names_the_cancel_when_another_program_takes_the_space() {
+    let cluster = SmallCluster::start("4MiB");
+    (0..3).for_each(|number| cluster.leave_free(number, 300 * MB));
+    cluster.await_write_on_every_node();
+    // The entry has its budget before the disks fill. It then runs until it has written too much.
+    let slow = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 20000000)
+        INSERT INTO small SELECT zeroblob(50000000) FROM c WHERE i = 20000000";
+    thread::scope(|scope| {
+        // The nodes report their disks every few seconds.
+        thread::sleep(Duration::from_secs(3));
+        let write = scope.spawn(|| cluster.write(slow));
+        wait_until("the write runs", || cluster.desk.ok("rqctl query list").contains("RECURSIVE"));
+        cluster.disks.iter().for_each(|disk| disk.fill(20 * MB));
+        let mut status = String::new();
+        wait_until("status names the command", || {
+            status = cluster.desk.run("rqctl status").1;
+            status.contains("this cancels it: ")
+        });
+        cluster.desk.ok(&format!("{} --yes", crate::desk::after(&status, "this cancels it: ")));
+        assert!(!write.join().unwrap().text().contains("rows_affected"));
+    });
+    cluster.await_write_on_every_node();
+}
