@@ -40,12 +40,19 @@ groups:
           summary: "{{ $labels.instance }} is not ready to serve requests"
           description: "Run rqctl status for the cause."
       - alert: RqImpaired
-        expr: rq_impaired{kind!~"slow_entry|settings_differ|wal_held|upgrading"} == 1
+        expr: rq_impaired{kind!~"damaged|slow_entry|settings_differ|wal_held|upgrading"} == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is impaired: {{ $labels.kind }}"
           description: "Run rqctl status for details and the next step."
+      - alert: RqDatabaseDamaged
+        expr: rq_impaired{kind="damaged"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The database on {{ $labels.instance }} is damaged"
+          description: "Check the node's disk, and follow: rqctl runbook damaged-file"
       - alert: RqToLookAt
         expr: rq_impaired{kind=~"slow_entry|settings_differ|wal_held|upgrading"} == 1
         for: 15m

@@ -623,3 +623,36 @@ fn backups_of_different_clusters_are_kept_apart() {
     }
     rqctl(&format!("backup prune {place}/ --keep-last 1 --yes"), 0, "nothing to remove");
 }
+
+#[test]
+fn the_archive_starts_without_space_for_a_snapshot_or_a_restore_test() {
+    let runtime = Runtime::new().unwrap();
+    let server = runtime.block_on(Server::start());
+    let mut builder = Node::builder().flags(["-node-id", "1"]);
+    for (name, value) in buckets::aws_variables(&server, SECRET) {
+        builder = builder.variable(name, value);
+    }
+    let mut node = builder.start();
+    node.execute(r#"["CREATE TABLE t (v)", "INSERT INTO t VALUES (randomblob(9000000))"]"#);
+    // The first attempt fails in its second part, and must leave nothing behind.
+    server.plan(&[("PUT", "partNumber=2", Fault::Says(403, "AccessDenied"))]);
+    // No disk has this much free space, so no temporary file is allowed.
+    let flags = "-node-id 1 -archive s3://backups/db -limit-free-space 1000000000000000";
+    node.restart_with(&Vec::from_iter(flags.split(' ')));
+    wait(|| status(&node)["proof"]["checksums_only"].is_object());
+    let archive = status(&node);
+    assert_eq!((&archive["snapshots"], &archive["error"]), (&json!(1), &Value::Null));
+    assert!(server.planned() == 0 && server.has_seen("DELETE", "uploadId"));
+    assert!(node.get("/metrics").text().contains("\nrq_archive_proved_timestamp_seconds 0\n"));
+
+    let run = |words: &[&str]| buckets::rqctl(&node, &server, SECRET, words).1;
+    let shown = run(&["status"]);
+    assert!(shown.contains("not verified yet. The disk has no space for a restore"), "{shown}");
+    assert!(run(&["doctor"]).contains("the archive has not passed a restore test"));
+    assert!(run(&["archive", "show", "s3://backups/db"]).contains("only the checksums of tx"));
+    let folder = TempDir::new().unwrap();
+    let file = folder.path().join("restored.sqlite");
+    let restored = run(&["restore", "run", "s3://backups/db", "--to", file.to_str().unwrap()]);
+    assert!(restored.contains("passed the integrity check"), "{restored}");
+    assert!(file.metadata().unwrap().len() > 9_000_000);
+}

@@ -118,7 +118,9 @@ fn a_single_node_skips_and_reports_possible_damage() {
     let response = node.post("/db/execute", FAILING).text();
     assert!(response.contains("not done") && response.contains("skipped"), "{response}");
     node.execute(r#"["INSERT INTO t VALUES (2)"]"#);
-    assert!(node.get("/status?key=store.impairments").text().contains("may be damaged"));
+    // The node's own check soon confirms the damage, and replaces the first report.
+    let report = node.get("/status?key=store.impairments").text();
+    assert!(report.contains("may be damaged") || report.contains("is damaged"), "{report}");
 }
 
 #[test]

@@ -46,6 +46,9 @@ mod auto_backup;
 /// The continuous archive.
 mod archive;
 
+/// Nodes whose own files are damaged.
+mod damage;
+
 /// Replicas whose database has diverged.
 mod divergence;
 

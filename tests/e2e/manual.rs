@@ -65,6 +65,7 @@ executed! {
     runbook_lost_quorum "runbooks/lost-quorum",
     runbook_lost_cluster "runbooks/lost-cluster",
     runbook_lost_key "runbooks/lost-key",
+    runbook_damaged_file "runbooks/damaged-file",
     runbook_roll_back "runbooks/roll-back",
     runbook_migration "runbooks/migration",
     runbook_full_disk "runbooks/full-disk",

@@ -357,7 +357,13 @@ async fn open_store(
         set_aside.fill().map_err(|error| set_aside_error(&error))?;
         opened = Node::open(options::node_options(config, users), environment()).await;
     }
-    let node = opened.map_err(|error| failed(&ErrorChain(&error)))?;
+    let node = opened.map_err(|error| {
+        let mut message = failed(&ErrorChain(&error));
+        if error.may_be_damage() {
+            message.push_str(". If the disk is at fault, follow: rqctl runbook damaged-file");
+        }
+        message
+    })?;
     tracing::info!(
         component = "store",
         "store opened with node ID {}, listening on {}",

@@ -84,6 +84,8 @@ pub(crate) fn explain(
         && AlterColumn::parse(text).is_some()
     {
         explained.push_str("\nThis needs rq 0.8.0 on every member, without -stay-compatible");
+    } else if message.contains("database disk image is malformed") {
+        explained.push_str("\nIf rqctl status reports damage, follow: rqctl runbook damaged-file");
     } else if let Some(hint) = dialect_hint(text, message) {
         // A similar name would be a worse suggestion.
         return format!("{explained}\n{hint}");

@@ -64,12 +64,13 @@ pub const PAGES: [(&str, &str); 44] = documents! { "man":
 };
 
 /// The name and text of each runbook, emergencies first.
-pub const RUNBOOKS: [(&str, &str); 21] = documents! { "man/runbooks":
+pub const RUNBOOKS: [(&str, &str); 22] = documents! { "man/runbooks":
     "lost-node"
     "lost-quorum"
     "lost-quorum-containers"
     "lost-cluster"
     "lost-key"
+    "damaged-file"
     "roll-back"
     "migration"
     "full-disk"

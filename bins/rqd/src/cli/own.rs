@@ -48,8 +48,8 @@ pub struct OwnFlags {
     /// readable for this long. 0 turns the history off and deletes it
     #[arg(long, value_name = "duration", default_value = "7d")]
     pub history_keep: GoDuration,
-    /// Interval between consistency checks against the voters; a node that differs from the majority
-    /// repairs itself. Must be the same on all nodes. 0 disables the checks
+    /// Interval between checks for damaged pages and for consistency with the voters; a node that differs
+    /// from the majority repairs itself. Must be the same on all nodes. 0 disables the checks
     #[arg(long, value_name = "duration", default_value = "10s")]
     pub check_interval: GoDuration,
     /// Earlier release, 0.7 or 0.8, to which a downgrade must remain possible. The cluster then uses

@@ -2,10 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rq_archive::{Database, Error, Leadership, Moments, OwnerPosition, Service, Status};
+use rq_archive::{
+    Database, DatabaseWriter, Error, Leadership, Moments, OwnerPosition, Service, Status,
+};
 use rq_blob::AtomicFile;
 use rq_http::NodeSlot;
-use rq_node::{ArchiveComparison, MissingWrites, Node, Predecessor};
+use rq_node::{
+    ArchiveComparison, ChangedPage, MissingWrites, Node, PageReaderHandle, PageSet, Predecessor,
+};
 use serde_json::json;
 use tokio::{
     runtime::Handle,
@@ -205,10 +209,32 @@ impl Database for ArchiveSource {
         self.node.inherit_mounted_application();
     }
 
+    fn writer(&self) -> Option<&dyn DatabaseWriter> {
+        Some(self)
+    }
+
     fn wait_archived(&self, index: u64, timeout: Duration) -> bool {
         // Spawn a task, which ends with the runtime: a timer that outlives the runtime panics.
         let node = self.node.clone();
         let waiting = self.runtime.spawn(async move { node.wait_archived(index, timeout).await });
         self.runtime.block_on(waiting).unwrap_or(false)
+    }
+}
+
+impl DatabaseWriter for ArchiveSource {
+    fn changed_pages(&self) -> Vec<ChangedPage> {
+        self.node.changed_pages()
+    }
+
+    fn report_changed_pages(&self, pages: &[ChangedPage]) {
+        self.node.report_changed_pages(pages);
+    }
+
+    fn pages_written_since(&self, index: u64) -> Option<PageSet> {
+        self.node.pages_written_since(index)
+    }
+
+    fn limit_reader(&self, reader: PageReaderHandle) {
+        self.runtime.spawn(self.node.limit_archive_reader(reader));
     }
 }

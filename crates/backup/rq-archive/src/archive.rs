@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     fmt,
+    os::unix::fs::MetadataExt as _,
     path::Path,
     sync::{Arc, Mutex},
 };
@@ -170,10 +171,22 @@ impl Archive {
 
     /// Stores the local file `source`, with `time` where Litestream looks for it. Returns false if the name is taken.
     pub(crate) fn create(&self, name: &str, source: &Path, time: Timestamp) -> Result<bool, Error> {
+        Ok(self.store.create_from(name, source, time.into(), self.time_metadata(time))?)
+    }
+
+    /// The metadata of an object in which Litestream looks for the time of a file.
+    pub(crate) fn time_metadata(&self, time: Timestamp) -> Vec<(&'static str, String)> {
         // Azure allows no hyphen in a metadata key.
         let is_azure = self.store.provider() == Some(Provider::Azure);
         let key = if is_azure { "litestreamtimestamp" } else { "litestream-timestamp" };
-        Ok(self.store.create_from(name, source, time.into(), vec![(key, time.to_string())])?)
+        vec![(key, time.to_string())]
+    }
+
+    /// Whether the archive is a directory on the same file system as `path`.
+    pub(crate) fn shares_disk_with(&self, path: &Path) -> bool {
+        let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
+        self.store.provider().is_none()
+            && device(Path::new(&self.to_string())).is_some_and(|own| Some(own) == device(path))
     }
 
     /// Fetches a small JSON file, if it exists.

@@ -14,7 +14,8 @@
 //! The recorder knows the checksum of each page at the newest point. It compares them with those of the database, and
 //! writes the pages that differ. This one mechanism serves ordinary writes, VACUUM, a loaded database, a new leader and
 //! an outage of the store. Files of higher levels (*shortcuts*) are also written from the database, never merged from
-//! lower ones: they need no downloads, and inherit no damage.
+//! lower ones: they need no downloads, and inherit no damage. The exception is a page that the disk has changed: the
+//! archive then keeps its own copy. If the disk has no space for a file, a node streams it into the store.
 //!
 //! A node runs a [`Service`]. A [`Watcher`] archives many plain files, each below a common prefix (`tree`).
 //!
@@ -67,9 +68,9 @@ pub use prune::Hold;
 pub use restore::Pace;
 pub use search::{Found, find_last};
 pub use service::{
-    Database, Leadership, Moments, Service, Settings,
+    Database, DatabaseWriter, Leadership, Moments, Service, Settings,
     plain::PlainFile,
-    proof::Proof,
+    proof::{ChecksumTest, Proof},
     sharing::ApplicationUser,
     status::{Restorable, Status},
     temporary::{create_scratch_directory, remove_temporary_files},

@@ -67,6 +67,8 @@ impl Catalog {
     /// The newest point is lost: nothing is removed from an archive that needs repair.
     pub fn expired(&mut self, keep: Tiers, now: Timestamp) -> Result<Vec<File>, Error> {
         let mut wanted = vec![self.plan(At::Latest)?.point.txid];
+        // Later points may contain damage to the database that no test has met yet.
+        wanted.extend(self.archive.verified_txid(self.head.as_ref())?);
         // Keep the files up to a held point that is lost: it becomes restorable if the missing file is put back.
         let mut lost = 0;
         for hold in self.archive.holds()? {

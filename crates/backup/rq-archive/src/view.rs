@@ -22,7 +22,8 @@ const BLOCK_BYTES: u32 = 256 << 10;
 /// The capacity of the block cache.
 const BLOCKS_KEPT: usize = 256;
 
-struct PointView {
+/// The pages of a point.
+pub(crate) struct PointView {
     archive: Archive,
     header: Header,
     /// The files and their indexes, the oldest first.
@@ -34,6 +35,12 @@ struct PointView {
 impl Catalog {
     /// Opens a point for queries. Memory: 16 bytes for each page of its files, and 64 MiB of pages.
     pub fn view(&mut self, at: At, scratch: &Path) -> Result<(Point, Readers), Error> {
+        let (point, view) = self.pages_at(at)?;
+        Ok((point, Readers::of_pages(Arc::new(view), scratch)?))
+    }
+
+    /// Fetches the indexes of the files of a point.
+    pub(crate) fn pages_at(&mut self, at: At) -> Result<(Point, PointView), Error> {
         let known = std::mem::take(&mut self.indexes);
         let (point, view) = self.skipping_damaged(|this| {
             let (plan, archive) = (this.try_plan(at)?, this.archive.clone());
@@ -47,12 +54,12 @@ impl Catalog {
         })?;
         self.indexes =
             view.files.iter().map(|(file, index)| (file.name.clone(), Arc::clone(index))).collect();
-        Ok((point, Readers::of_pages(Arc::new(view), scratch)?))
+        Ok((point, view))
     }
 }
 
 impl PointView {
-    fn fetch(&self, number: u32) -> Result<Vec<u8>, Error> {
+    pub(crate) fn fetch(&self, number: u32) -> Result<Vec<u8>, Error> {
         let newest = self.files.iter().enumerate().rev().find_map(|(which, (_, entries))| {
             Some((which, entries.binary_search_by_key(&number, |entry| entry.page).ok()?))
         });

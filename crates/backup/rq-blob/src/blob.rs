@@ -315,18 +315,13 @@ impl Blob {
             let options = PutOptions { mode: PutMode::Create, attributes, ..PutOptions::default() };
             return Ok(bucket.put_if(key, &content, options, is_free).await?.is_some());
         }
-        // The library cannot make a multipart upload conditional.
-        if !is_free.await? {
+        let Some(mut upload) = self.begin_creating(length, metadata).await? else {
             return Ok(false);
-        }
-        let (part_bytes, concurrency) = (CREATE_PART_BYTES, CREATE_CONCURRENCY);
-        let options = UploadOptions { metadata, part_bytes, concurrency, ..Default::default() };
-        let mut upload = self.upload(options).await?;
-        upload.expect(length);
+        };
         let send = async {
-            for _ in 0..length.div_ceil(part_bytes) {
+            for _ in 0..length.div_ceil(CREATE_PART_BYTES) {
                 let part;
-                (part, file) = read_next(file, source, part_bytes).await?;
+                (part, file) = read_next(file, source, CREATE_PART_BYTES).await?;
                 upload.write(part).await?;
             }
             upload.commit().await
@@ -337,6 +332,28 @@ impl Blob {
             drop(upload.abort().await);
         }
         sent.map(|()| true)
+    }
+
+    /// Starts writing a new blob of about this many bytes; `None` if the name is taken.
+    pub(crate) async fn begin_creating(
+        &self,
+        bytes: u64,
+        metadata: Vec<(&'static str, String)>,
+    ) -> Result<Option<Upload>, Error> {
+        // The library cannot make a multipart upload conditional.
+        if self.exists().await? {
+            return Ok(None);
+        }
+        let options = UploadOptions {
+            metadata,
+            part_bytes: CREATE_PART_BYTES,
+            concurrency: CREATE_CONCURRENCY,
+            overwrite: false,
+            ..UploadOptions::default()
+        };
+        let mut upload = self.upload(options).await?;
+        upload.expect(bytes);
+        Ok(Some(upload))
     }
 
     /// Starts writing the blob as a stream. Nothing changes until [`Upload::commit`].

@@ -2,6 +2,7 @@
 
 use std::{
     fmt,
+    io::{self, ErrorKind},
     ops::Range,
     path::Path,
     sync::{Arc, LazyLock},
@@ -12,8 +13,8 @@ use bytes::Bytes;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
-    Blob, BlobInfo, BlobStore, Error, Operation, Provider, Support, UnknownData, Version, local,
-    split_query,
+    Blob, BlobInfo, BlobStore, Error, Operation, Provider, Support, UnknownData, Upload, Version,
+    local, split_query, sync_file,
 };
 
 /// Drives the connections of blocking calls, separately from the threads that serve clients.
@@ -55,6 +56,15 @@ pub trait BlockingStore: fmt::Display + Send + Sync {
         metadata: Vec<(&'static str, String)>,
     ) -> Result<bool, Error>;
 
+    /// Like [`Self::create_from`], for about `bytes` of content that is written as a stream. `None`
+    /// if the name is taken.
+    fn begin_creating(
+        &self,
+        name: &str,
+        bytes: u64,
+        metadata: Vec<(&'static str, String)>,
+    ) -> Result<Option<BlockingUpload>, Error>;
+
     /// See [`Blob::get`].
     fn get(&self, name: &str) -> Result<Option<Version>, Error>;
 
@@ -89,6 +99,70 @@ impl BlobStore {
 
 fn block_on<T>(operation: impl Future<Output = T>) -> T {
     RUNTIME.block_on(local::MAY_BLOCK.scope((), operation))
+}
+
+/// A new blob that is being written. Dropping it without a commit discards what was written.
+pub struct BlockingUpload {
+    /// `None` only during the drop, and after a commit.
+    upload: Option<Upload>,
+    bytes: u64,
+}
+
+impl BlockingUpload {
+    /// The number of bytes that were written.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Makes the blob visible and durable. A local file gets the modification time `modified`.
+    /// Returns false if its name has been taken meanwhile; an object is replaced then.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn commit(mut self, modified: SystemTime) -> Result<bool, Error> {
+        let upload = self.upload.as_mut().expect("only a commit takes the upload");
+        block_on(upload.finish_writing())?;
+        if let Some((file, path)) = upload.temporary_file().zip(upload.temporary_path()) {
+            file.set_modified(modified).map_err(Error::file(path))?;
+        }
+        match block_on(upload.commit()) {
+            Err(Error::File { source, .. }) if source.kind() == ErrorKind::AlreadyExists => {
+                return Ok(false);
+            }
+            committed => committed?,
+        }
+        self.upload = None;
+        Ok(true)
+    }
+}
+
+impl io::Write for BlockingUpload {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let upload = self.upload.as_mut().expect("only a commit takes the upload");
+        block_on(upload.write(Bytes::copy_from_slice(bytes))).map_err(io::Error::other)?;
+        // Sync in small steps, so that a Raft log on the same disk never waits behind a large sync.
+        let chunks = |bytes: u64| bytes / local::CHUNK_BYTES as u64;
+        let before = self.bytes;
+        self.bytes += bytes.len() as u64;
+        if let Some(file) = upload.temporary_file().filter(|_| chunks(before) < chunks(self.bytes))
+        {
+            sync_file(file)?;
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Drop for BlockingUpload {
+    fn drop(&mut self) {
+        if let Some(upload) = self.upload.take() {
+            // The error that has ended the upload is the more useful one.
+            drop(block_on(upload.abort()));
+        }
+    }
 }
 
 struct Blocking(BlobStore);
@@ -140,6 +214,16 @@ impl BlockingStore for Blocking {
         metadata: Vec<(&'static str, String)>,
     ) -> Result<bool, Error> {
         block_on(self.writable(name)?.create_from(source, modified, metadata))
+    }
+
+    fn begin_creating(
+        &self,
+        name: &str,
+        bytes: u64,
+        metadata: Vec<(&'static str, String)>,
+    ) -> Result<Option<BlockingUpload>, Error> {
+        let upload = block_on(self.writable(name)?.begin_creating(bytes, metadata))?;
+        Ok(upload.map(|upload| BlockingUpload { upload: Some(upload), bytes: 0 }))
     }
 
     fn get(&self, name: &str) -> Result<Option<Version>, Error> {

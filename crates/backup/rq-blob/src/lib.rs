@@ -36,7 +36,7 @@ mod upload;
 
 pub use atomic_file::{AtomicFile, TemporaryName, keep_directory_owner};
 pub use blob::{Blob, BlobInfo, Version};
-pub use blocking::BlockingStore;
+pub use blocking::{BlockingStore, BlockingUpload};
 pub use check::{Operation, Support};
 pub use cloud::settings::{
     Provider, Secret, StoreSettings, is_mistyped_url, split_query, with_absolute_paths,

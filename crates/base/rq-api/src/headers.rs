@@ -8,6 +8,8 @@ pub const SERVED_BY: &str = "x-rqlite-served-by";
 pub const ERROR: &str = "x-rq-error";
 /// Details of a failure that its body does not include.
 pub const DETAIL: &str = "x-rq-detail";
+/// A warning about a database that was loaded, percent-encoded. It may be repeated.
+pub const WARNING: &str = "x-rq-warning";
 /// The level at which a read was served.
 pub const LEVEL: &str = "x-rq-level";
 /// The last log entry in a backup.

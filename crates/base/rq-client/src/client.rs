@@ -549,16 +549,28 @@ impl Client {
         data: Upload,
         mark: Option<u64>,
     ) -> Result<Received, Error> {
+        Ok(self.load_with_warnings(data, mark).await?.0)
+    }
+
+    /// Like [`Self::load_unless_changed`], and also returns the warnings of the server's integrity
+    /// check. Servers before 0.9.0 send none.
+    pub async fn load_with_warnings(
+        &self,
+        data: Upload,
+        mark: Option<u64>,
+    ) -> Result<(Received, Vec<String>), Error> {
         let total = self.options.limits.total.unwrap_or_default();
         let params = Params { db_timeout: total.into(), ..Params::default() };
-        let request = Request::post(with_mark(target(paths::LOAD, &params), mark), data);
-        let content_type = Some("application/octet-stream".to_owned());
-        self.received(Request {
+        let request = Request {
             patience: Some(LONG_OPERATION_TIMEOUT.max(total)),
-            content_type,
-            ..request
-        })
-        .await
+            content_type: Some("application/octet-stream".to_owned()),
+            ..Request::post(with_mark(target(paths::LOAD, &params), mark), data)
+        };
+        let (response, received) = self.decoded(request, Received::decode).await?;
+        match received.error {
+            Some(message) => Err(response.failure(message)),
+            None => Ok((received, response.warnings())),
+        }
     }
 
     /// Replaces the database of a single-node cluster with a SQLite file.
@@ -568,11 +580,19 @@ impl Client {
 
     /// Like [`Self::boot`], but fails if anything was written since `/db/hold` returned `mark`.
     pub async fn boot_unless_changed(&self, file: Upload, mark: Option<u64>) -> Result<(), Error> {
+        self.boot_with_warnings(file, mark).await.map(drop)
+    }
+
+    /// Like [`Self::boot_unless_changed`], and returns the warnings of the server's integrity check.
+    pub async fn boot_with_warnings(
+        &self,
+        file: Upload,
+        mark: Option<u64>,
+    ) -> Result<Vec<String>, Error> {
         let request = Request::post(with_mark(paths::BOOT.to_owned(), mark), file);
         let content_type = Some("application/octet-stream".to_owned());
-        self.done(Request { patience: Some(LONG_OPERATION_TIMEOUT), content_type, ..request })
-            .await
-            .map(|_| ())
+        let request = Request { patience: Some(LONG_OPERATION_TIMEOUT), content_type, ..request };
+        Ok(self.done(request).await?.warnings())
     }
 
     /// Sends a request whose successful response has no content.

@@ -50,6 +50,13 @@ impl Response {
         self.inner.headers()
     }
 
+    /// The warnings in the headers.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let values = self.headers().get_all(headers::WARNING).iter();
+        let decoded = values.map(|value| percent_encoding::percent_decode(value.as_bytes()));
+        decoded.map(|text| text.decode_utf8_lossy().into_owned()).collect()
+    }
+
     /// Returns the next chunk of the body, or `None` at its end.
     ///
     /// # Errors

@@ -89,6 +89,10 @@ pub struct ArchiveState {
     pub is_failing: bool,
     /// The time of the last restore point that passed a restore test.
     pub proved: Option<Timestamp>,
+    /// The txid of that restore point, which retention keeps.
+    pub proved_txid: Option<u64>,
+    /// The time of a later restore point, if a lack of disk space allowed only its checksums to be verified.
+    pub checksums_verified: Option<Timestamp>,
 }
 
 /// How many voters there are, and how many are reachable.
@@ -316,6 +320,12 @@ impl MemberStatus {
         Some(&self.impairments.iter().find(|impairment| impairment.refuses_writes())?.message)
     }
 
+    /// The report that its database is damaged, if it has one.
+    pub fn damage(&self) -> Option<&str> {
+        let is_damage = |impairment: &&Impairment| impairment.kind == ImpairmentKind::Damaged;
+        Some(&self.impairments.iter().find(is_damage)?.message)
+    }
+
     /// Why writes are blocked while it is the leader, if they are.
     pub fn blocked_reason(&self) -> Option<&str> {
         Some(&self.impairments.iter().find(|impairment| impairment.blocks_writes)?.message)
@@ -377,6 +387,10 @@ impl MemberStatus {
                 behind_since: archive.behind_since,
                 is_failing,
                 proved: archive.proof.time,
+                proved_txid: archive.proof.time.and(document["archive"]["proof"]["txid"].as_u64()),
+                checksums_verified: rq_api::status::read(
+                    document["archive"]["proof"]["checksums_only"]["time"].clone(),
+                ),
             }),
             follows: followed.map(|followed| (followed.url, followed.txid)),
             impairments,

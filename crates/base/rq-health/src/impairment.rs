@@ -46,6 +46,8 @@ pub enum ImpairmentKind {
     Diverged,
     /// Another program's read transaction makes the WAL grow.
     WalHeld,
+    /// The database file is damaged.
+    Damaged,
     /// An entry was skipped, and the database may be damaged.
     PossibleDamage,
     /// The node waits because the members run different versions of SQLite.
@@ -67,6 +69,9 @@ pub enum ImpairmentKind {
 impl Impairment {
     /// The key of the list in the `store` of `/status`.
     pub const STATUS_KEY: &str = "impairment_details";
+
+    /// The remedy for a damaged database.
+    pub const DAMAGE_REMEDY: &str = "Check the node's disk, and follow: rqctl runbook damaged-file";
 
     /// Reads a node's impairments from its status.
     pub fn list(store: &Store) -> Vec<Self> {

@@ -183,7 +183,8 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
     let id = &member.node.id;
     let describe = |impairment: &Impairment| {
         let stops_writes = impairment.refuses_writes() || impairment.blocks_writes;
-        let severity = if stops_writes { Severity::Critical } else { Severity::Warning };
+        let is_critical = stops_writes || impairment.kind == ImpairmentKind::Damaged;
+        let severity = if is_critical { Severity::Critical } else { Severity::Warning };
         let is_about_backups = matches!(
             impairment.kind,
             ImpairmentKind::StoreFailing | ImpairmentKind::ArchiveDamaged

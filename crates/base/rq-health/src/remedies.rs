@@ -33,8 +33,9 @@ fn for_kind(impairment: &Impairment) -> &'static str {
         }
         ImpairmentKind::LogGrows => "correct the problem that keeps the node from applying entries",
         ImpairmentKind::Diverged => "wait for the repair, and check the node's disk and memory",
+        ImpairmentKind::Damaged => Impairment::DAMAGE_REMEDY,
         ImpairmentKind::PossibleDamage => {
-            "if the check finds damage, restore the database: rqctl runbook roll-back"
+            "if the check finds damage, follow: rqctl runbook damaged-file"
         }
         ImpairmentKind::Upgrading => "finish the upgrade: rqctl runbook upgrade",
         ImpairmentKind::WalHeld => "end that program's read transaction",

@@ -159,6 +159,7 @@ mod tests {
         for (kind, expected) in [
             ("disk_full", "Writes are refused"),
             ("log_waits", "runbook full-disk"),
+            ("damaged", "rqctl runbook damaged-file"),
             ("wal_held", "end that program's read transaction"),
             ("apply_stalled", "cannot tolerate"),
             ("apply_stalled", "Writes are refused"),

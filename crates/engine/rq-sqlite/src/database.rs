@@ -24,7 +24,7 @@ use crate::{
     error::{LocalError, OpenError, SqliteError, io_error, local_error},
     file::header::{Mark, change_counter},
     file::metadata::Metadata,
-    file::pairing,
+    file::pairing::{self, Pairing},
     file::state::{self, State, StateLocation, StoredState, table},
     file::sync_directory,
     library::prepare_library,
@@ -39,6 +39,8 @@ use crate::{
 pub struct OpenReport {
     /// Whether the database was just created.
     pub created: bool,
+    /// Whether the WAL shows that no other program has written since the node's last entry.
+    pub is_as_left: bool,
     /// The applied state.
     pub state: StoredState,
 }
@@ -139,10 +141,7 @@ pub(crate) fn open_connections(
 ) -> Result<Parts, OpenError> {
     let path = &options.path;
     let refuse = |error: SqliteError| error.into_open_error(path, "opening the database");
-    let together = pairing::wal_matches_database(path);
-    if !together.map_err(|error| io_error(path, "reading the database and its WAL", &error))? {
-        return Err(OpenError::Mixed { path: path.clone() });
-    }
+    let pairing = pairing::require_match(path)?;
     let entry_context = EntryContext::new();
     let writer_vfs = file_system(options, Some(Arc::clone(&entry_context)))?;
     let mut writer = connection::open_writer(path, &writer_vfs, &entry_context).map_err(refuse)?;
@@ -162,7 +161,11 @@ pub(crate) fn open_connections(
     gauge.follow(&mut writer, readers.listeners()).map_err(refuse)?;
     let (_, reader_vfs) = readers.file();
     let checkpointer = Checkpointer::open(path, reader_vfs, gauge, metadata).map_err(refuse)?;
-    let opened = OpenReport { created: found == StateLocation::Empty, state: stored };
+    let opened = OpenReport {
+        created: found == StateLocation::Empty,
+        is_as_left: pairing == Pairing::Untouched && matches!(found, StateLocation::Header(_)),
+        state: stored,
+    };
     let writer = WriterParts {
         state: State::new(&found),
         entry_context,

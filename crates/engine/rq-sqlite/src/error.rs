@@ -20,7 +20,7 @@ use rq_sql::{ErrorKind, Origin, SqlError};
 use rusqlite::ffi;
 use thiserror::Error;
 
-use crate::meter;
+use crate::{corruption, meter};
 
 /// Why a database could not be opened. Nothing was changed.
 #[derive(Debug, Error)]
@@ -170,6 +170,9 @@ impl SqliteError {
 
     /// The error that the last call into SQLite has reported.
     pub(crate) fn from_last_call(code: c_int, message: String) -> Self {
+        if matches!(code & 0xff, ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB) {
+            corruption::count_error();
+        }
         if code == ffi::SQLITE_NOMEM && meter::has_stopped() {
             let message = "statement too complex: it is nested too deeply or takes too long to compile, \
                            including the views and triggers that it uses";
@@ -262,6 +265,22 @@ impl SqliteError {
             doing: doing.into(),
             message,
             code: self.code,
+        }
+    }
+}
+
+impl OpenError {
+    /// Whether damage to the database or to its metadata file can be the cause.
+    pub fn may_be_damage(&self) -> bool {
+        match self {
+            Self::NotADatabase { .. }
+            | Self::Foreign { .. }
+            | Self::Rebuilt { .. }
+            | Self::Mixed { .. }
+            | Self::Older { .. }
+            | Self::State { .. } => true,
+            Self::Local { source, .. } => source.kind == LocalKind::Corrupt,
+            Self::Build(_) | Self::NewerRules { .. } => false,
         }
     }
 }

@@ -88,6 +88,7 @@ mod checkpoint;
 mod compile_options;
 mod connection;
 mod copy;
+mod corruption;
 mod cost;
 mod database;
 mod definitions;
@@ -148,6 +149,7 @@ pub use copy::stored_state::stored_state;
 pub use copy::survey::{
     TableRows, check_file, checkpoint_file, count_rows, examine_file, list_definitions,
 };
+pub use corruption::CorruptionSigns;
 pub use database::interrupted::{FileIdMismatch, repair_interrupted_replacement};
 pub use database::replace::{Arrival, ReplaceError, ReplaceReport, Replacer};
 pub use database::{Database, OpenReport};
@@ -167,7 +169,7 @@ pub use file::metadata::SmallFile;
 pub use file::page_set::PageSet;
 pub use file::skips::Skips;
 pub use file::state::StoredState;
-pub use file::sums::{Sums, canonical, lock_page};
+pub use file::sums::{ChangedPage, Sums, canonical, lock_page};
 pub use ids::order::OrderViolation;
 pub use ids::{IdFloor, IdRange, reservations::IdReservations};
 pub use large_blocks::ReleasingAllocator;
@@ -186,7 +188,9 @@ pub use pages::replacement::FileReplacement;
 pub use pages::tracker::{TrackedSnapshot, Tracker};
 pub use pages::usage::FileUsage;
 pub use pages::watched::WatchedDatabase;
-pub use read::page_reader::{DatabaseSize, PageReadError, PageReader, PageSnapshot};
+pub use read::page_reader::{
+    DatabaseSize, PageReadError, PageReader, PageReaderHandle, PageSnapshot,
+};
 pub use read::query::{Query, QueryEnd, ReadOrWrite};
 pub use read::readers::snapshot::{ReadLimits, Snapshot};
 pub use read::readers::{CancelFlag, QueryError, Readers, ReadersStatus};

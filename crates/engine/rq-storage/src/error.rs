@@ -76,9 +76,8 @@ pub enum Error {
     },
     /// A file does not hold what was durably written to it.
     #[error(
-        "{} is damaged at byte {offset}: {problem}; the disk lost or changed data that had been synced: move the \
-         data directory away and let this node join again with an empty one, or \
-         restore a backup", path.display()
+        "{} is damaged at byte {offset}: {problem}; the disk lost or changed data that had been synced. Keep the \
+         data directory, and follow: rqctl runbook damaged-file", path.display()
     )]
     Corrupt {
         /// The damaged file.
@@ -90,8 +89,8 @@ pub enum Error {
     },
     /// A file that must exist does not.
     #[error(
-        "{} is missing: {problem}; put it back, or move the data directory away and let this node \
-         join again with an empty one, or restore a backup", path.display()
+        "{} is missing: {problem}; put it back, or keep the data directory and follow: \
+         rqctl runbook damaged-file", path.display()
     )]
     Missing {
         /// The missing file.

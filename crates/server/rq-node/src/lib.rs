@@ -104,9 +104,9 @@ pub use replication::rpc::relay::{RelayStep, RelayedChunk, RelayedRequest};
 pub use rq_compression::Compression;
 pub use rq_mount_protocol::{ApplicationState, ApplicationStatus, MissingWrites};
 pub use rq_sqlite::{
-    AdoptError, Budget, Counters, ExtensionError, LONGEST_TEXT, ReleasingAllocator, ScriptError,
-    SessionState, TimedOutcome, check_file, extensions, missing_in_schema, run_script,
-    sqlite_version, use_extensions,
+    AdoptError, Budget, ChangedPage, Counters, ExtensionError, LONGEST_TEXT, PageReaderHandle,
+    PageSet, ReleasingAllocator, ScriptError, SessionState, TimedOutcome, check_file, extensions,
+    missing_in_schema, run_script, sqlite_version, use_extensions,
 };
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;

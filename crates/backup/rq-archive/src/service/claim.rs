@@ -223,7 +223,11 @@ fn recent_tip(
 }
 
 /// Updates the checksums with the pages of these files, and returns the header of the last.
-fn apply(archive: &Archive, files: &[File], sums: &mut Sums) -> Result<Option<Header>, Error> {
+pub(super) fn apply(
+    archive: &Archive,
+    files: &[File],
+    sums: &mut Sums,
+) -> Result<Option<Header>, Error> {
     let (mut input, mut last) = (Download::of(archive, files, 0), None);
     for file in files {
         let mut decoder = Decoder::begin(file, &mut input)?;

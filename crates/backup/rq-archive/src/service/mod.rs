@@ -2,7 +2,7 @@
 //!
 //! | thread | runs | does |
 //! |---|---|---|
-//! | `record` | on the leader | checks the store, takes the archive over (`claim`), then writes changed pages to disk (`spool`) |
+//! | `record` | on the leader | checks the store, takes the archive over (`claim`), then writes changed pages to disk (`spool`), or into the store (`stream`) |
 //! | `upload` | on the leader | uploads these files in order, and advances the head |
 //! | `maintenance` | on the leader | finds losses, prunes |
 //! | `access` | on followers | checks the store once, so that a wrong key shows before a failover |
@@ -12,6 +12,7 @@
 
 mod access;
 mod claim;
+mod damage;
 mod maintenance;
 pub(crate) mod plain;
 pub(crate) mod proof;
@@ -20,6 +21,7 @@ pub(crate) mod sharing;
 mod signal;
 mod spool;
 pub(crate) mod status;
+mod stream;
 pub(crate) mod temporary;
 mod upload;
 pub(crate) mod watcher;
@@ -36,7 +38,7 @@ use std::{
 
 use jiff::Timestamp;
 use rq_blob::{Operation, Support};
-use rq_sqlite::TrackedSnapshot;
+use rq_sqlite::{ChangedPage, PageReaderHandle, PageSet, TrackedSnapshot};
 use rq_sync::lock;
 
 use self::{signal::Signal, status::Status};
@@ -46,6 +48,8 @@ use crate::{Archive, Error, FileCopy, Head, Tiers, provenance::Author};
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// The initial and the maximum delay before a retry. The delay doubles after each failure.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
+/// How long a restore test waits for the archive to catch up with the database, and vice versa.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How an archive is written.
 #[derive(Clone, Debug)]
@@ -123,6 +127,22 @@ pub trait Database: Send + Sync + 'static {
     }
     /// Reports that the archive's previous owner had such an application.
     fn inherit_application(&self) {}
+    /// The further abilities of the database's writer, if this process is that writer.
+    fn writer(&self) -> Option<&dyn DatabaseWriter> {
+        None
+    }
+}
+
+/// What a process can do because it makes all commits of the database itself, as a node does.
+pub trait DatabaseWriter {
+    /// The pages in use that are known to have changed without a commit.
+    fn changed_pages(&self) -> Vec<ChangedPage>;
+    /// Reports such pages as damage. [`Self::changed_pages`] lists them until that is repaired.
+    fn report_changed_pages(&self, pages: &[ChangedPage]);
+    /// The pages that were written after the entry `index`, if all of them are known.
+    fn pages_written_since(&self, index: u64) -> Option<PageSet>;
+    /// Closes a reader that stays open during an upload, before the WAL can fill the disk.
+    fn limit_reader(&self, reader: PageReaderHandle);
 }
 
 /// The archiving threads. They exit soon after this is dropped.
@@ -140,6 +160,8 @@ struct ServiceState {
     status: Mutex<Status>,
     /// The newest point cannot be relied on, so the next must be a snapshot.
     needs_snapshot: AtomicBool,
+    /// The pages that a restore test has found different, until the recorder has reread them.
+    doubted_pages: Mutex<Option<PageSet>>,
     /// The head names another writer.
     is_taken: AtomicBool,
     is_stopped: AtomicBool,
@@ -231,6 +253,7 @@ impl ServiceState {
             started,
             status,
             needs_snapshot,
+            doubted_pages: Mutex::default(),
             is_taken,
             is_stopped,
             head_continues,

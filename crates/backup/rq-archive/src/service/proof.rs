@@ -5,27 +5,27 @@
 //!
 //! The database keeps changing during the test. So it is read once before the newest point is chosen and once after:
 //! each page in use that was not written in between must be the same in the point.
+//!
+//! If the disk has no space for the restored database, the point's files are only read, and the checksums of their pages
+//! compared. That omits the integrity check, so it does not count as a restore test.
 
 use std::{
     collections::BTreeMap,
-    path::Path,
-    sync::atomic::Ordering,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
 use jiff::Timestamp;
-use rq_sqlite::PageSet;
+use rq_sqlite::{PageSet, Sums};
 use rq_sync::lock;
 use serde::{Deserialize, Serialize};
 
-use super::{POLL_INTERVAL, ServiceState, is_older, temporary};
-use crate::{Archive, At, Catalog, Depth, Error, Head, Pace, archive::json};
+use super::{CATCH_UP_TIMEOUT, POLL_INTERVAL, ServiceState, claim, damage, is_older, temporary};
+use crate::{Archive, At, Catalog, Depth, Error, Head, Pace, Point, archive::json};
 
 const PROOF: &str = "rq/proof.json";
 /// The maximum interval between two reads of the last result.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(60);
-/// How long a test waits for the archive to catch up with the database, and vice versa.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The results of the latest restore tests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +48,20 @@ pub struct Proof {
     /// The first txid of the timeline, and the recipients, when the last attempt began. Earlier releases recorded neither.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<(u64, Vec<String>)>,
+    /// Set if the last attempt has succeeded, but could only verify checksums.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub checksums_only: Option<ChecksumTest>,
+}
+
+/// The verification of a point's checksums, in place of a restore test.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChecksumTest {
+    /// The txid of the point.
+    pub txid: u64,
+    /// The point contains every write before this time.
+    pub time: Timestamp,
+    /// Why the point was not restored.
+    pub reason: String,
 }
 
 impl Proof {
@@ -79,6 +93,12 @@ impl Archive {
         Ok(proof.valid_for(head.as_ref()))
     }
 
+    /// The txid of the last point that has passed a restore test.
+    pub(crate) fn verified_txid(&self, head: Option<&Head>) -> Result<Option<u64>, Error> {
+        let proof = self.proof_and_version()?.0.valid_for(head);
+        Ok(proof.time.map(|_| proof.txid))
+    }
+
     /// A damaged file is treated as missing.
     fn proof_and_version(&self) -> Result<(Proof, Option<rq_blob::Version>), Error> {
         let version = self.store.get(PROOF)?;
@@ -94,6 +114,7 @@ pub(super) fn run(shared: &ServiceState) {
         every.map_or(REFRESH_INTERVAL, |every| (every / 8).clamp(POLL_INTERVAL, REFRESH_INTERVAL));
     // Start with short pauses, so that a new archive is tested soon.
     let (mut pause, mut overdue) = (longest.min(Duration::from_secs(1)), 0);
+    let mut lacks_space = false;
     while shared.pause(pause) {
         pause = longest.min(pause * 2);
         // A failing store is reported by the leader, and shows in the age of the last test.
@@ -112,7 +133,9 @@ pub(super) fn run(shared: &ServiceState) {
         let is_due = every.is_some_and(|every| proof.is_due(every));
         overdue = if is_due { overdue + 1 } else { 0 };
         let database = &shared.database;
-        let yields = database.leadership().is_some() && !database.is_alone() && overdue <= 3;
+        // A follower goes before the leader, and both before a node that has lacked the space.
+        let rounds = if lacks_space { 6 } else { 3 * u32::from(database.leadership().is_some()) };
+        let yields = !database.is_alone() && overdue <= rounds;
         if !is_due
             || yields
             || !database.is_ready()
@@ -120,7 +143,9 @@ pub(super) fn run(shared: &ServiceState) {
         {
             continue;
         }
-        drop(claim_and_attempt(shared, proof, version.as_ref()));
+        if claim_and_attempt(shared, proof, version.as_ref()).is_ok() {
+            lacks_space = lock(&shared.status).proof.checksums_only.is_some();
+        }
     }
 }
 
@@ -155,25 +180,26 @@ fn claim_and_attempt(
 }
 
 fn attempt(shared: &ServiceState, mut proof: Proof) {
-    let (archive, scratch) = (&shared.archive, &shared.settings.scratch);
-    proof.wrong_txid = None;
-    let directory = temporary::create_test_directory(shared).map_err(Error::file(scratch));
-    let result = directory.and_then(|directory| {
-        restore_and_compare(shared, &mut proof, &directory.path().join(temporary::RESTORED_NAME))
-    });
+    let archive = &shared.archive;
+    (proof.wrong_txid, proof.checksums_only) = (None, None);
+    let result = test_newest_point(shared, &mut proof);
     // A shutdown may have removed the temporary files.
     if !shared.pause(Duration::ZERO)
         || (result.is_err() && shared.is_closing.load(Ordering::Relaxed))
     {
         return;
     }
-    match &result {
-        Ok(()) => tracing::info!(
+    match (&result, &proof.checksums_only) {
+        (Ok(()), None) => tracing::info!(
             component = "archive",
             "restore test passed: tx{} of {archive}",
             proof.txid
         ),
-        Err(error) => {
+        (Ok(()), Some(ChecksumTest { txid, reason, .. })) => tracing::warn!(
+            component = "archive",
+            "tx{txid} of {archive} had no restore test, and only its checksums were verified: {reason}"
+        ),
+        (Err(error), _) => {
             tracing::warn!(component = "archive", "restore test of {archive} failed: {error}");
         }
     }
@@ -183,44 +209,100 @@ fn attempt(shared: &ServiceState, mut proof: Proof) {
     lock(&shared.status).proof = proof;
 }
 
-fn restore_and_compare(shared: &ServiceState, proof: &mut Proof, file: &Path) -> Result<(), Error> {
-    let _removed = rq_storage::Disposable(file.to_owned());
-    let database = &shared.database;
-    let mut moments = database.track(true)?;
+/// The checksums of the database, and the pages that the newest point must share with it.
+struct LiveDatabase {
+    sums: Arc<Sums>,
+    unchanged: PageSet,
+}
+
+fn test_newest_point(shared: &ServiceState, proof: &mut Proof) -> Result<(), Error> {
+    let mut moments = shared.database.track(true)?;
     moments()?;
     let time = Timestamp::now();
     let mut catalog = catch_up(shared)?;
     let mut moment = moments()?;
-    let (free, live) = (moment.free_pages()?, std::sync::Arc::clone(&moment.sums));
+    let (free, sums) = (moment.free_pages()?, Arc::clone(&moment.sums));
     let unchanged =
-        (1..=live.page_count()).filter(|page| !free.contains(*page) && !moment.was_written(*page));
-    let unchanged: PageSet = unchanged.filter(|_| moment.is_comparable).collect();
+        (1..=sums.page_count()).filter(|page| !free.contains(*page) && !moment.was_written(*page));
+    let unchanged = unchanged.filter(|_| moment.is_comparable).collect();
+    let mut live = LiveDatabase { sums, unchanged };
     drop((moment, moments));
 
     catalog.remember(&proof.damaged);
-    let restored = catalog.plan(At::Latest).and_then(|plan| {
+    let tested = catalog.plan(At::Latest).and_then(|plan| {
         let point = plan.point;
         catalog.check_keys(&plan)?;
-        database.admit_copy(point.database_bytes)?;
-        let compared =
-            catalog.restore(point.txid, file, Pace::Gentle, &mut drop).and_then(|sums| {
-                match unchanged.iter().find(|page| sums.get(*page) != live.get(*page)) {
-                    Some(page) => Err(Error::Differs(format!(
-                        "page {page} of {point} differs from the database"
-                    ))),
-                    None => Ok(point),
-                }
-            });
+        let shortage = shared.database.admit_copy(point.database_bytes).err();
+        let compared = match shortage {
+            None => restore_and_check(shared, &mut catalog, point, &mut live),
+            Some(_) => read_checksums(&mut catalog, point)
+                .and_then(|archived| live.compare(shared, point, &archived)),
+        };
         proof.wrong_txid = matches!(compared, Err(Error::Differs(_))).then_some(point.txid);
-        compared
+        compared.map(|()| (point.txid, shortage))
     });
     proof.damaged = catalog.damaged.clone();
-    let point = restored?;
-    rq_sqlite::check_file(file).map_err(|error| Error::Database(format!("{point}: {error}")))?;
-    (proof.txid, proof.time) = (point.txid, Some(time));
+    let (txid, shortage) = tested?;
+    if shortage.is_none() {
+        (proof.txid, proof.time) = (txid, Some(time));
+    }
     catalog.verify(Depth::Sample, &mut drop)?;
     proof.damaged.append(&mut catalog.damaged);
+    proof.checksums_only =
+        shortage.map(|shortage| ChecksumTest { txid, time, reason: shortage.to_string() });
     Ok(())
+}
+
+/// Restores a point into a temporary file, compares it with the database, and checks its integrity.
+fn restore_and_check(
+    shared: &ServiceState,
+    catalog: &mut Catalog,
+    point: Point,
+    live: &mut LiveDatabase,
+) -> Result<(), Error> {
+    let directory =
+        temporary::create_test_directory(shared).map_err(Error::file(&shared.settings.scratch))?;
+    let file = rq_storage::Disposable(directory.path().join(temporary::RESTORED_NAME));
+    let archived = catalog.restore(point.txid, &file.0, Pace::Gentle, &mut drop)?;
+    live.compare(shared, point, &archived)?;
+    rq_sqlite::check_file(&file.0).map_err(|error| Error::Database(format!("{point}: {error}")))
+}
+
+/// Reads all files of a point, and returns the checksums of the pages that a restore would write.
+fn read_checksums(catalog: &mut Catalog, point: Point) -> Result<Sums, Error> {
+    catalog.skipping_damaged(|catalog| {
+        let mut sums = Sums::default();
+        claim::apply(&catalog.archive, &catalog.try_plan(At::Txid(point.txid))?.files, &mut sums)?;
+        if [0, sums.total()].contains(&point.checksum) {
+            return Ok(sums);
+        }
+        Err(Error::Differs(format!("the files of {point} do not reproduce the archived database")))
+    })
+}
+
+impl LiveDatabase {
+    /// Checks that a point has the unchanged pages, except for those that the disk has damaged here.
+    fn compare(
+        &mut self,
+        shared: &ServiceState,
+        point: Point,
+        archived: &Sums,
+    ) -> Result<(), Error> {
+        if self.differing(archived).next().is_some() {
+            damage::doubt_pages(shared, self.differing(archived));
+            damage::keep_archived_pages(shared, archived, &mut self.sums);
+        }
+        match self.differing(archived).next() {
+            Some(page) => {
+                Err(Error::Differs(format!("page {page} of {point} differs from the database")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn differing(&self, archived: &Sums) -> impl Iterator<Item = u32> {
+        self.unchanged.iter().filter(|page| archived.get(*page) != self.sums.get(*page))
+    }
 }
 
 /// Waits for the archive to catch up with the database, lists it, then waits for the database to catch up with that listing.

@@ -18,8 +18,9 @@ use rq_sync::lock;
 use super::{
     BACKOFF, Leadership, POLL_INTERVAL, ServiceState,
     claim::{Claim, ClaimAttempt, NewestPoint, claim},
-    is_older,
-    spool::FilePlan,
+    damage, is_older,
+    spool::{FilePlan, SpooledFile},
+    stream::RetrySchedule,
     upload::{Chain, ChainLink, Retries, Uploads},
 };
 use crate::{Error, Head, archive::SNAPSHOTS, head::Gap};
@@ -85,7 +86,14 @@ struct RecorderThreads {
     recorder: Recorder,
     /// The threads that upload the chain and the current higher-level file.
     chain: Option<JoinHandle<Result<(), Error>>>,
-    shortcut: Option<JoinHandle<Result<(), Error>>>,
+    shortcut: Option<ShortcutUpload>,
+}
+
+/// A higher-level file that is being written.
+struct ShortcutUpload {
+    thread: JoinHandle<Result<(), Error>>,
+    level: u8,
+    began: Instant,
 }
 
 /// Writes restore points for the duration of one claim.
@@ -105,6 +113,9 @@ pub(super) struct Recorder {
     waiting: VecDeque<(u64, Timestamp)>,
     /// The start of the current gap, if there is one.
     gap: Option<Timestamp>,
+    /// The delays after a streamed file of the chain, and after a higher-level file, has failed.
+    stream_retries: RetrySchedule,
+    shortcut_retries: RetrySchedule,
     pub(super) uploads: Arc<Uploads>,
     links: Sender<ChainLink>,
 }
@@ -146,7 +157,8 @@ impl RecorderThreads {
                 settings.interval
             };
             let has_work = Some(database.applied()) > recorder.index
-                || (allows_shortcut && recorder.due().is_some());
+                || (allows_shortcut && recorder.due().is_some())
+                || lock(&shared.doubted_pages).is_some();
             if !has_work || last.is_some_and(|last| last.elapsed() < interval) {
                 continue;
             }
@@ -160,6 +172,7 @@ impl RecorderThreads {
             if !may_shrink && recorder.index.is_none() && recorder.has_shrunk(moment.sums.bytes()) {
                 return Err(Error::Shrunk);
             }
+            recorder.exclude_damage(&mut moment)?;
             if let Some(draft) = recorder.record(&mut moment, allows_shortcut)? {
                 self.write_shortcut(draft, moment);
             }
@@ -168,27 +181,52 @@ impl RecorderThreads {
     }
 
     fn check_uploads(&mut self) -> Result<(), Error> {
-        for thread in [&mut self.chain, &mut self.shortcut] {
-            if let Some(ended) = thread.take_if(|thread| thread.is_finished()) {
-                ended.join().expect("uploading does not panic")?;
-            }
+        if let Some(ended) = self.chain.take_if(|thread| thread.is_finished()) {
+            ended.join().expect("uploading does not panic")?;
+        }
+        if let Some(ended) = self.shortcut.take_if(|shortcut| shortcut.thread.is_finished()) {
+            let result = ended.thread.join().expect("uploading does not panic");
+            self.recorder.finish_shortcut(ended.level, ended.began.elapsed(), result)?;
         }
         self.recorder.update_status();
         Ok(())
     }
 
     /// Writes and uploads a higher-level file on another thread, so that the chain continues meanwhile.
-    fn write_shortcut(&mut self, draft: FilePlan, mut moment: TrackedSnapshot) {
-        let uploads = Arc::clone(&self.recorder.uploads);
-        self.shortcut = Some(self.recorder.shared.spawn("rq-arch-level", move |shared| {
-            let spooled = draft.spool(&mut moment, shared);
-            drop((moment, draft));
-            let stored = spooled.and_then(|spooled| uploads.shortcut(&spooled));
+    fn write_shortcut(&mut self, draft: FilePlan, moment: TrackedSnapshot) {
+        let (uploads, level) = (Arc::clone(&self.recorder.uploads), draft.level);
+        let thread = self.recorder.shared.spawn("rq-arch-level", move |shared| {
+            let stored = store_shortcut(shared, &uploads, draft, moment);
             shared.shortcuts.fetch_sub(1, Ordering::Relaxed);
             shared.changed.notify();
             stored
-        }));
+        });
+        self.shortcut = Some(ShortcutUpload { thread, level, began: Instant::now() });
     }
+}
+
+/// Stores a higher-level file: through the spool if the disk has space for it, otherwise as a stream.
+fn store_shortcut(
+    shared: &ServiceState,
+    uploads: &Uploads,
+    draft: FilePlan,
+    mut moment: TrackedSnapshot,
+) -> Result<(), Error> {
+    let database = &shared.database;
+    let Some(writer) = database.writer().filter(|_| database.admit_copy(draft.bytes()).is_err())
+    else {
+        let spooled = draft.spool(&mut moment, shared)?;
+        drop((moment, draft));
+        return uploads.shortcut(&spooled);
+    };
+    let reader = moment.reader.handle();
+    writer.limit_reader(reader.clone());
+    if !uploads.wait_for_head(draft.to.txid, || reader.is_open()) {
+        return Err(Error::Database(
+            "the restore points before it were not stored in time".to_owned(),
+        ));
+    }
+    draft.stream(&mut moment, shared, uploads).map(drop)
 }
 
 impl Drop for RecorderThreads {
@@ -226,6 +264,8 @@ impl Recorder {
             sums: (Weak::new(), SUMS_AFTER_FILES, 0),
             waiting: VecDeque::new(),
             gap: None,
+            stream_retries: RetrySchedule::default(),
+            shortcut_retries: RetrySchedule::default(),
             uploads,
             links,
         };
@@ -255,6 +295,52 @@ impl Recorder {
         // If the uploads have ended, their next check reports why.
         drop(self.links.send(link));
         Ok(shortcut)
+    }
+
+    /// Looks for pages that have changed without a commit, and makes `moment` disregard those changes.
+    fn exclude_damage(&self, moment: &mut TrackedSnapshot) -> Result<(), Error> {
+        let Some(writer) = self.shared.database.writer() else { return Ok(()) };
+        damage::examine_doubted_pages(&self.shared, writer, moment)?;
+        if self.index.is_none()
+            && let Some(index) = self.head.index_of(self.tip.txid)
+        {
+            damage::compare_with_newest_point(writer, (&self.tip, index), moment)?;
+        }
+        damage::keep_archived_pages(&self.shared, &self.tip.sums, &mut moment.sums);
+        Ok(())
+    }
+
+    /// Handles the outcome of a higher-level file. The chain does not need that file, and so continues
+    /// after most failures. A snapshot is then repeated; the next file of another level suffices.
+    fn finish_shortcut(
+        &mut self,
+        level: u8,
+        duration: Duration,
+        result: Result<(), Error>,
+    ) -> Result<(), Error> {
+        let error = match result {
+            Ok(()) => None,
+            Err(error @ (Error::Store(_) | Error::Database(_))) => Some(error),
+            Err(error) => return Err(error),
+        };
+        self.shortcut_retries.record(error.as_ref(), duration);
+        if level == SNAPSHOTS {
+            self.shared.report(
+                "a snapshot for",
+                |status| &mut status.snapshot_error,
+                error.as_ref(),
+            );
+            if error.is_some() {
+                self.snapshot = (0, Timestamp::MIN);
+            }
+        } else if let Some(error) = error {
+            let archive = &self.shared.archive;
+            tracing::warn!(
+                component = "archive",
+                "a file of level {level} for {archive} failed: {error}"
+            );
+        }
+        Ok(())
     }
 
     /// Records that the database cannot be read, and so has no restore points from now on.
@@ -292,10 +378,7 @@ impl Recorder {
             let pages = sums.differing(&self.tip.sums);
             let to = NewestPoint { txid, time: self.next_time(), sums };
             let draft = FilePlan { layout: self.head.layout, level, from, to, pages };
-            if !self.has_space_for(&draft) {
-                return Ok(None);
-            }
-            let spooled = draft.spool(moment, &self.shared)?;
+            let Some(spooled) = self.write_link(&draft, moment)? else { return Ok(None) };
             self.uploads.waiting.fetch_add(spooled.file.bytes, Ordering::Relaxed);
             self.waiting.push_back((txid, self.gap.unwrap_or(draft.to.time)));
             for changes in &mut self.levels {
@@ -326,6 +409,40 @@ impl Recorder {
     fn next_time(&self) -> Timestamp {
         let time = Timestamp::now().max(self.tip.time);
         Timestamp::from_millisecond(time.as_millisecond() + 1).unwrap_or(time)
+    }
+
+    /// Writes the next file of the chain. Returns `None` if that must be postponed.
+    fn write_link(
+        &mut self,
+        draft: &FilePlan,
+        moment: &mut TrackedSnapshot,
+    ) -> Result<Option<SpooledFile>, Error> {
+        let shared = Arc::clone(&self.shared);
+        // Files must reach the store in order, so only one without a predecessor in the spool can be streamed.
+        let needs_stream = self.uploads.waiting.load(Ordering::Relaxed) == 0
+            && !shared.database.has_space_for(draft.bytes());
+        let Some(writer) = shared.database.writer().filter(|_| needs_stream) else {
+            return self.has_space_for(draft).then(|| draft.spool(moment, &shared)).transpose();
+        };
+        if self.stream_retries.is_waiting() {
+            return Ok(None);
+        }
+        let began = Instant::now();
+        // A client may watch the status during a long upload.
+        lock(&shared.status).behind_since.get_or_insert(draft.to.time);
+        writer.limit_reader(moment.reader.handle());
+        let streamed = draft.stream(moment, &shared, &self.uploads);
+        self.stream_retries.record(streamed.as_ref().err(), began.elapsed());
+        match streamed {
+            Err(error @ (Error::Store(_) | Error::Database(_))) => {
+                shared.report_writing(Some(&error));
+                let is_new_gap = self.gap.is_none() && self.uploads.stored() > 0;
+                lock(&shared.status).gaps += u64::from(is_new_gap);
+                self.gap.get_or_insert(draft.to.time);
+                Ok(None)
+            }
+            streamed => streamed.map(Some),
+        }
     }
 
     /// Whether the spool has space for this file. If not, a gap begins, which the next spooled file closes.
@@ -375,7 +492,13 @@ impl Recorder {
     pub(super) fn due(&self) -> Option<u8> {
         let ServiceState { database, settings, .. } = &*self.shared;
         let [.., snapshots] = settings.levels.0;
+        if self.shortcut_retries.is_waiting() {
+            return None;
+        }
         if self.tip.txid > self.snapshot.0 && is_older(self.snapshot.1, snapshots) {
+            if database.writer().is_some() {
+                return Some(SNAPSHOTS);
+            }
             let bytes = self.tip.sums.bytes();
             let lack = database.admit_copy(bytes).err().map(|error| error.to_string());
             lock(&self.shared.status).snapshot_error.clone_from(&lack);
@@ -391,14 +514,16 @@ impl Recorder {
         due.map(|((level, _), _)| level)
     }
 
-    /// Plans a higher-level file that ends at the newest point; `None` if the disk has no space for it.
+    /// Plans a higher-level file that ends at the newest point; `None` if it can be neither spooled nor streamed.
     fn plan_shortcut(&mut self, level: u8) -> Option<FilePlan> {
         let (from, pages) = match self.levels.get(usize::from(level) - 2) {
             Some(Some(changes)) => (changes.from, changes.pages.clone()),
             _ => (0, (1..=self.tip.sums.page_count()).collect()),
         };
         let draft = FilePlan { layout: self.head.layout, level, from, to: self.tip.clone(), pages };
-        self.shared.database.admit_copy(draft.bytes()).ok()?;
+        if self.shared.database.writer().is_none() {
+            self.shared.database.admit_copy(draft.bytes()).ok()?;
+        }
         self.note_level(level);
         Some(draft)
     }

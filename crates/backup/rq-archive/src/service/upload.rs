@@ -22,6 +22,7 @@ use crate::{
     Error, File, Head,
     archive::SNAPSHOTS,
     head::{Gap, HEAD},
+    ltx::Header,
 };
 
 /// Up to this many files share one update of the head. So a fenced writer uploads no more than these. At ten points per
@@ -303,43 +304,63 @@ impl Uploads {
         self.in_head.load(Ordering::Relaxed) >= spooled.file.max
     }
 
+    /// Waits until the stored head has reached `txid`. Returns false if the claim has ended, or
+    /// `is_wanted` no longer holds.
+    pub(super) fn wait_for_head(&self, txid: u64, is_wanted: impl Fn() -> bool) -> bool {
+        let is_reached = || self.in_head.load(Ordering::Relaxed) >= txid;
+        let has_ended = || is_reached() || self.is_cancelled() || !is_wanted();
+        while !self.shared.changed.wait_until(BACKOFF.0, has_ended) {}
+        is_reached()
+    }
+
     /// Stores a file of a higher level once the chain has reached its end.
     pub(super) fn shortcut(&self, spooled: &SpooledFile) -> Result<(), Error> {
-        let is_reached = || self.has_reached(spooled);
-        self.shared.changed.wait_until(Duration::MAX, || is_reached() || self.is_cancelled());
-        if !is_reached() {
-            return Ok(());
+        if self.wait_for_head(spooled.file.max, || true) {
+            self.store(spooled)?;
+            self.shared.report_writing(None);
         }
-        self.store(spooled)?;
-        self.shared.report_writing(None);
         Ok(())
     }
 
     fn store(&self, spooled: &SpooledFile) -> Result<(), Error> {
-        let (SpooledFile { file, header, path }, archive) = (spooled, &self.shared.archive);
-        self.retry(|| {
-            let create = || archive.create(&file.name, &path.0, header.time);
-            if create()? {
-                return Ok(());
+        let SpooledFile { file, header, path: Some(path) } = spooled else { return Ok(()) };
+        let create = || self.shared.archive.create(&file.name, &path.0, header.time);
+        self.retry(|| self.create(&file.name, header, create))?;
+        self.count(file);
+        Ok(())
+    }
+
+    /// Stores a file by calling `create`, which returns false if the name is taken.
+    pub(super) fn create(
+        &self,
+        name: &str,
+        header: &Header,
+        mut create: impl FnMut() -> Result<bool, Error>,
+    ) -> Result<(), Error> {
+        if create()? {
+            return Ok(());
+        }
+        // The name is taken, either by an attempt whose response was lost or by a previous writer.
+        let archive = &self.shared.archive;
+        let listed = archive.catalog()?;
+        let there = listed.files.iter().find(|there| there.name == name);
+        match there.map(|there| archive.read_whole(there)) {
+            Some(Ok(found)) if found == *header => return Ok(()),
+            Some(Err(error @ Error::Store(_))) => return Err(error),
+            _ if listed.head.is_none_or(|head| head.claimed != self.claimed) => {
+                return Err(Error::Fenced);
             }
-            // The name is taken, either by an attempt whose response was lost or by a previous writer.
-            let listed = archive.catalog()?;
-            let there = listed.files.iter().find(|there| there.name == file.name);
-            match there.map(|there| archive.read_whole(there)) {
-                Some(Ok(found)) if found == *header => return Ok(()),
-                Some(Err(error @ Error::Store(_))) => return Err(error),
-                _ if listed.head.is_none_or(|head| head.claimed != self.claimed) => {
-                    return Err(Error::Fenced);
-                }
-                _ => archive.store.delete(&file.name)?,
-            }
-            create()?.then_some(()).ok_or(Error::Fenced)
-        })?;
+            _ => archive.store.delete(name)?,
+        }
+        create()?.then_some(()).ok_or(Error::Fenced)
+    }
+
+    /// Adds a stored file to the status.
+    pub(super) fn count(&self, file: &File) {
         let mut status = lock(&self.shared.status);
         status.files += 1;
         status.bytes += file.bytes;
         status.snapshots += u64::from(file.level == SNAPSHOTS);
-        Ok(())
     }
 
     /// Retries `work` with backoff while the store fails.

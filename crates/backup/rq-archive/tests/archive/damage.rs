@@ -159,6 +159,19 @@ fn pruning_keeps_what_recent_points_and_holds_need() {
 }
 
 #[test]
+fn pruning_keeps_the_last_point_that_passed_a_restore_test() {
+    let (fixture, points) = six_points();
+    let (txid, content) = &points[1];
+    let proof = format!(r#"{{"txid": {txid}, "time": "{}"}}"#, Timestamp::now());
+    fs::write(fixture.path("archive/rq/proof.json"), proof).unwrap();
+    let later = Timestamp::now() + Duration::from_hours(9);
+    let expired = fixture.catalog().expired("1h,1h,1h".parse().unwrap(), later).unwrap();
+    fixture.archive.remove(&expired).unwrap();
+    assert_eq!(&fixture.restored(At::Txid(*txid)).unwrap(), content);
+    assert!(matches!(fixture.restored(At::Txid(points[2].0)), Err(Error::NoPoint(_))));
+}
+
+#[test]
 fn a_held_point_survives_damage_that_is_repaired() {
     let (fixture, points) = six_points();
     let (file, later) =

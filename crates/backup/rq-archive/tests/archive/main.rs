@@ -6,6 +6,7 @@
 mod cost;
 mod damage;
 mod encryption;
+mod space;
 mod store;
 mod watcher;
 mod writing;

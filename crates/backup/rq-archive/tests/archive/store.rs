@@ -98,6 +98,15 @@ impl BlockingStore for FaultyStore {
         self.request("create", || self.inner.create_from(name, from, time, metadata))
     }
 
+    fn begin_creating(
+        &self,
+        name: &str,
+        bytes: u64,
+        metadata: Vec<(&'static str, String)>,
+    ) -> Result<Option<rq_blob::BlockingUpload>, Error> {
+        self.request("stream", || self.inner.begin_creating(name, bytes, metadata))
+    }
+
     fn get(&self, name: &str) -> Result<Option<Version>, Error> {
         self.request("get", || self.inner.get(name))
     }

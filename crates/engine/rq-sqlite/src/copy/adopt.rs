@@ -27,6 +27,7 @@ use crate::{
     copy::missing::needs_extension,
     copy::read_ahead::ReadAhead,
     copy::script::{ScriptError, run_script},
+    corruption,
     entry::EntryId,
     error::{LocalKind, OpenError, SqliteError},
     file::header::{Mark, RESERVED, file_id_from},
@@ -34,7 +35,7 @@ use crate::{
     file::state::table,
     library::prepare_library,
     memory, schema_memory,
-    vfs::write_back,
+    vfs::{remote::PageSource, write_back},
 };
 
 /// The offset of the header bytes that name the journal: 1 is a rollback journal, 2 a WAL.
@@ -89,13 +90,13 @@ impl FileFormat {
     }
 }
 
-/// Converts the database in `from` into the new file `to`. Afterwards `from` is gone or no longer needed. Returns whether the
-/// whole file was checked; if not, the caller must call [`check_file`](crate::check_file) before the file is used.
+/// Converts the database in `from` into the new file `to`. Afterwards `from` is gone or no longer needed. Returns the
+/// report if the whole file was checked; if not, the caller must call [`check_file`](crate::check_file) before the file is used.
 /// It is not durable before [`sync_adopted`].
 ///
 /// # Errors
 /// See [`AdoptError`]; discard `to` then.
-pub fn adopt(from: &Path, to: &Path) -> Result<bool, AdoptError> {
+pub fn adopt(from: &Path, to: &Path) -> Result<Option<CheckReport>, AdoptError> {
     prepare_library()?;
     // Fail early if the file is not a database.
     let begins = open(from)?.query_row("PRAGMA schema_version", [], |_| Ok(()));
@@ -104,18 +105,20 @@ pub fn adopt(from: &Path, to: &Path) -> Result<bool, AdoptError> {
     drop_state(from)?;
     let has_our_pages = i64::from(format.page_size) == PAGE_SIZE && format.reserved_bytes == 0;
     let is_ours = format.is_utf_8 && has_our_pages && !format.auto_vacuum;
-    if is_ours {
+    let report = if is_ours {
         fs::rename(from, to)?;
+        None
     } else {
-        check(from)?.log();
+        let report = check(from)?;
         convert(from, to, &format)?;
-    }
+        Some(report)
+    };
     let file = File::options().write(true).open(to)?;
     file.write_all_at(&[2, 2], FORMAT_VERSIONS)?;
     file.write_all_at(&[0; 20], RESERVED.start as u64)?;
     // The file may become the database, so restrict it to its owner.
     file.set_permissions(fs::Permissions::from_mode(0o600))?;
-    Ok(!is_ours)
+    Ok(report)
 }
 
 /// Checks that a node with this memory limit for writes can parse the schema of a file.
@@ -190,17 +193,36 @@ fn convert(from: &Path, to: &Path, format: &FileFormat) -> Result<(), AdoptError
 /// `PRAGMA integrity_check` of one table stops after this many problems.
 const PROBLEMS_MAX: usize = 100;
 
-/// Checks the whole file: its pages on this thread, and its rows and its indexes on one more thread each.
+/// Opens another connection to the database that is being checked.
+type Opener<'a> = &'a (dyn Fn() -> Result<VfsConnection, OpenError> + Sync);
+
+/// Checks the whole file.
 pub(crate) fn check(path: &Path) -> Result<CheckReport, AdoptError> {
+    check_with(&|| open_to_scan(path))
+}
+
+/// Like [`check`], for the database in `pages`. Temporary files are created next to `name`.
+pub(super) fn check_pages(
+    name: &Path,
+    pages: Arc<dyn PageSource>,
+) -> Result<CheckReport, AdoptError> {
+    check_with(&move || {
+        open_copy_through(name, Access::Immutable, Some(Arc::clone(&pages)))
+            .map_err(|error| error.into_open_error(name, "opening the database"))
+    })
+}
+
+/// Checks a database: its pages on this thread, and its rows and its indexes on one more thread each.
+fn check_with(open: Opener<'_>) -> Result<CheckReport, AdoptError> {
     const ALL: &str = "PRAGMA integrity_check(2147483647)";
-    let connection = open_to_scan(path)?;
-    let tables = tables(&connection).map_err(|error| AdoptError::Damaged(error.message))?;
+    let connection = open()?;
+    let tables = tables(&connection).map_err(check_failure)?;
     let mut report = CheckReport::default();
     let is_damaged = Arc::new(AtomicBool::new(false));
     let (checked, [rows, indexes]) = thread::scope(|scope| {
         let summing = [sums_of_rows, sums_of_indexes].map(|sums| {
             let (tables, is_damaged) = (&tables, Arc::clone(&is_damaged));
-            scope.spawn(move || checksum_tables(path, tables, sums, is_damaged))
+            scope.spawn(move || checksum_tables(open, tables, sums, is_damaged))
         });
         let checked =
             run_integrity_check(&connection, "PRAGMA quick_check(2147483647)", &mut report);
@@ -235,12 +257,12 @@ fn open_to_scan(path: &Path) -> Result<VfsConnection, OpenError> {
 
 /// Computes the checksums of each table. Stops once corruption is found, because a corrupt B-tree may contain a cycle.
 fn checksum_tables(
-    path: &Path,
+    open: Opener<'_>,
     tables: &[String],
     sums: fn(&Connection, &str) -> Result<Sums, SqliteError>,
     is_damaged: Arc<AtomicBool>,
 ) -> Result<Vec<Sums>, AdoptError> {
-    let mut connection = open_to_scan(path)?;
+    let mut connection = open()?;
     let watched =
         connection.progress_handler(100_000, Some(move || is_damaged.load(Ordering::Relaxed)));
     watched.map_err(|error| AdoptError::Sqlite(error.to_string()))?;
@@ -267,10 +289,16 @@ fn check_table(
         Ok(())
     };
     match read().map_err(SqliteError::from) {
-        Err(error) if error.code & 0xff != ffi::SQLITE_ERROR => {
-            Err(AdoptError::Damaged(error.message))
-        }
+        Err(error) if error.code & 0xff != ffi::SQLITE_ERROR => Err(check_failure(error)),
         _ => Ok(()),
+    }
+}
+
+/// Converts an error during a check. A lack of memory or space says nothing about the database.
+fn check_failure(error: SqliteError) -> AdoptError {
+    match error.local_kind() {
+        Some(LocalKind::Memory | LocalKind::DiskFull) => AdoptError::Sqlite(error.message),
+        _ => AdoptError::Damaged(error.message),
     }
 }
 
@@ -303,6 +331,7 @@ fn run_integrity_check(
         while let Some(row) = problems.next()? {
             let message = name_at(row, 0)?;
             if !report.accept(connection, &message) {
+                corruption::count_error();
                 return Err(SqliteError { code: ffi::SQLITE_CORRUPT, message });
             }
             count += 1;
@@ -313,7 +342,7 @@ fn run_integrity_check(
         Ok(count) => Ok(Some(count)),
         // The schema names a function, a collation or a module that is missing here: only statements that need it fail.
         Err(error) if error.code & 0xff == ffi::SQLITE_ERROR => Ok(None),
-        Err(error) => Err(AdoptError::Damaged(error.message)),
+        Err(error) => Err(check_failure(error)),
     }
 }
 

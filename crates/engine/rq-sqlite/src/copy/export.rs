@@ -20,7 +20,7 @@ use crate::{
     file::header,
     file::state::StoredState,
     read::page_reader::PageReadError,
-    read::page_reader::{PageReader, PageSnapshot},
+    read::page_reader::{PageReader, PageReaderHandle, PageSnapshot},
     read::readers::Readers,
     vfs::remote::PageSource,
     vfs::write_back::with_paced_writes,
@@ -57,9 +57,8 @@ pub enum ExportError {
 /// The database as of one read transaction. The WAL cannot be reset until this is dropped or cancelled.
 #[derive(Debug)]
 pub struct Export {
-    /// The page reader; `None` once cancelled. Never locked while output is written, so a slow recipient cannot delay
-    /// the cancellation.
-    reader: Mutex<Option<PageReader>>,
+    /// Never locked while output is written, so a slow recipient cannot delay the cancellation.
+    reader: Mutex<PageReader>,
     snapshot: PageSnapshot,
     journal: Journal,
 }
@@ -84,17 +83,20 @@ impl Export {
         Ok(())
     }
 
-    /// Ends the transaction. All further reads fail with [`PageReadError::Interrupted`].
-    pub fn cancel(&self) {
-        drop(lock(&self.reader).take());
+    /// A handle that cancels the export.
+    pub fn handle(&self) -> PageReaderHandle {
+        lock(&self.reader).handle()
     }
 
     /// Reads up to `count` pages, from `first` on, into the empty buffer `pages`.
-    fn read(&self, first: u32, count: u32, pages: &mut Vec<u8>) -> Result<(), PageReadError> {
+    pub(super) fn read(
+        &self,
+        first: u32,
+        count: u32,
+        pages: &mut Vec<u8>,
+    ) -> Result<(), PageReadError> {
         let last = first.saturating_add(count - 1).min(self.snapshot.page_count);
-        let mut reader = lock(&self.reader);
-        let reader = reader.as_mut().ok_or(PageReadError::Interrupted)?;
-        reader.read(first..=last, |_, page| pages.extend_from_slice(page))?;
+        lock(&self.reader).read(first..=last, |_, page| pages.extend_from_slice(page))?;
         if first == 1 {
             clear_internal_data(pages, self.journal);
         }
@@ -136,7 +138,7 @@ impl Readers {
     pub fn begin_export(&self, journal: Journal) -> Result<Export, PageReadError> {
         let mut reader = self.page_reader()?;
         let snapshot = reader.begin()?;
-        Ok(Export { reader: Mutex::new(Some(reader)), snapshot, journal })
+        Ok(Export { reader: Mutex::new(reader), snapshot, journal })
     }
 
     /// Whether the database has content and still uses the oldest apply rules.

@@ -34,7 +34,8 @@ impl CheckReport {
             .collect()
     }
 
-    pub(super) fn log(&self) {
+    /// Logs the warnings.
+    pub fn log(&self) {
         for warning in self.warnings() {
             tracing::warn!(component = "db", "checking a copy of the database: {warning}");
         }

@@ -8,6 +8,7 @@ pub(crate) mod exclude;
 pub(crate) mod export;
 mod indexes;
 pub(crate) mod integrity;
+mod live_check;
 pub(crate) mod missing;
 mod postponed_keys;
 mod read_ahead;

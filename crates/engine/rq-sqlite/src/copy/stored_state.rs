@@ -9,9 +9,7 @@ use crate::{
     error::io_error,
     file::header::Mark,
     file::metadata::{Metadata, SmallFile},
-    file::pairing::{
-        CHANGE_COUNTER, SCHEMA_COOKIE, newest_header, number_at, wal_matches_database,
-    },
+    file::pairing::{CHANGE_COUNTER, SCHEMA_COOKIE, newest_header, number_at, require_match},
     file::state::StoredState,
 };
 
@@ -26,9 +24,7 @@ pub fn stored_state(path: &Path, metadata: &Arc<dyn SmallFile>) -> Result<Stored
     let Some(header) = newest_header(path).map_err(unreadable)? else {
         return Ok(StoredState::default());
     };
-    if !wal_matches_database(path).map_err(unreadable)? {
-        return Err(OpenError::Mixed { path: path.to_owned() });
-    }
+    require_match(path)?;
     let mark = Mark::from_page(&header);
     if !mark.is_cleared() {
         return recorded_state(mark, &metadata, path);

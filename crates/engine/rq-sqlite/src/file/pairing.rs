@@ -12,7 +12,10 @@ use std::{
     path::Path,
 };
 
-use crate::file::header::Mark;
+use crate::{
+    error::{OpenError, io_error},
+    file::header::Mark,
+};
 
 /// The marks in the copies of page 1 in a WAL's committed transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,29 +52,70 @@ struct Wal {
     marks: Marks,
     /// The database header in the WAL's newest copy of page 1.
     header: Option<Header>,
+    /// Whether a transaction has not advanced the mark, as those of other programs do not.
+    has_other_commits: bool,
 }
 
-/// Whether SQLite may open the file at `path` together with the WAL next to it.
+/// How a database file relates to the WAL next to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pairing {
+    /// The WAL is as the node has left it.
+    Untouched,
+    /// SQLite may open the file, but another program may have written to it. Such a program adds
+    /// commits to the WAL, and removes the WAL when it closes the database.
+    Matching,
+    /// The two belong to different databases.
+    Mixed,
+    /// The file does not begin like a database.
+    NotADatabase,
+}
+
+/// Compares the file at `path` with the WAL next to it.
 ///
 /// # Errors
 /// The database or its WAL cannot be read.
-pub(crate) fn wal_matches_database(path: &Path) -> io::Result<bool> {
-    let Some(wal) = open_wal(path)? else { return Ok(true) };
-    let Marks::Range { first, last } = wal.marks else { return Ok(true) };
+fn examine(path: &Path) -> io::Result<Pairing> {
+    let Some(wal) = open_wal(path)? else { return Ok(Pairing::Matching) };
+    let matching = if wal.has_other_commits { Pairing::Matching } else { Pairing::Untouched };
+    let Marks::Range { first, last } = wal.marks else { return Ok(matching) };
     let mut header = [0; 100];
     if !fill(&mut File::open(path)?, &mut header)? {
         // SQLite removes the WAL of an empty file.
-        return Ok(true);
+        return Ok(Pairing::Matching);
     }
     let main = Mark::from_page(&header);
     let pages = number_at(&header, 28);
-    Ok(if main.is_cleared() {
+    let belongs = if main.is_cleared() {
         // A newly created file, before the first entry.
         first.index <= 1 && pages <= 1
     } else {
         main.file == first.file
             && (first.index.saturating_sub(1)..=last.index).contains(&main.index)
+    };
+    Ok(if belongs {
+        matching
+    } else if header.starts_with(b"SQLite format 3\0") {
+        Pairing::Mixed
+    } else {
+        Pairing::NotADatabase
     })
+}
+
+/// Refuses a file that SQLite may not open together with its WAL. Otherwise returns [`examine`]'s result.
+///
+/// # Errors
+/// The two do not belong together, or cannot be read.
+pub(crate) fn require_match(path: &Path) -> Result<Pairing, OpenError> {
+    let pairing = examine(path)
+        .map_err(|error| io_error(path, "reading the database and its WAL", &error))?;
+    let path = path.to_owned();
+    match pairing {
+        Pairing::Untouched | Pairing::Matching => Ok(pairing),
+        Pairing::Mixed => Err(OpenError::Mixed { path }),
+        Pairing::NotADatabase => {
+            Err(OpenError::NotADatabase { path, message: "its first page is damaged".to_owned() })
+        }
+    }
 }
 
 /// The header of the database at `path` as SQLite would read it, its WAL included; `None` if the file is empty or missing.
@@ -102,7 +146,7 @@ fn open_wal(path: &Path) -> io::Result<Option<Wal>> {
 
 /// Reads the frames that SQLite would: those with matching salts and checksums.
 fn read_wal(wal: &mut impl Read) -> io::Result<Wal> {
-    let mut complete = Wal { marks: Marks::None, header: None };
+    let mut complete = Wal { marks: Marks::None, header: None, has_other_commits: false };
     let mut header = [0; 32];
     if !fill(wal, &mut header)? {
         return Ok(complete);
@@ -129,7 +173,11 @@ fn read_wal(wal: &mut impl Read) -> io::Result<Wal> {
             newest = page.first_chunk().copied();
         }
         if number_at(head, 4) != 0 {
-            complete = Wal { marks: running, header: newest };
+            // Every entry raises the index in the mark, so a commit without a new one is not an entry.
+            let has_other_commits = complete.has_other_commits
+                || running == complete.marks
+                || running == Marks::Unknown;
+            complete = Wal { marks: running, header: newest, has_other_commits };
         }
     }
     Ok(complete)

@@ -5,6 +5,8 @@
 
 use std::{borrow::Cow, ops::Range};
 
+use serde::{Deserialize, Serialize};
+
 use crate::{file::checksum::checksum_of_page, file::page_set::PageSet};
 
 /// The bytes of page 1 that are not data: the change counter, the applied index and SQLite's version numbers.
@@ -17,6 +19,22 @@ pub struct Sums {
     pub page_size: u32,
     /// The checksums, that of page 1 first; 0 for the [`lock_page`].
     pub pages: Vec<u64>,
+}
+
+/// A page whose content has changed although no commit has written it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangedPage {
+    /// The number of the page.
+    pub number: u32,
+    /// The checksum of the content that was written.
+    pub before: u64,
+    /// The checksum of the content that was found.
+    pub after: u64,
+}
+
+impl ChangedPage {
+    /// The maximum length of a list of changed pages, which bounds its memory.
+    pub const LISTED_MAX: usize = 65_536;
 }
 
 impl Sums {

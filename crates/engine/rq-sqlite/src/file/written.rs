@@ -84,6 +84,13 @@ impl Listeners {
         written
     }
 
+    /// Reports that any page may have changed.
+    pub(crate) fn report_all(&self) {
+        for listener in lock(&self.0).listeners.iter().filter_map(Weak::upgrade) {
+            lock(&listener).all = true;
+        }
+    }
+
     /// Reports each commit of a new writer, which may use a different file. `also` is called with the number of frames
     /// in the WAL.
     pub(crate) fn follow(
@@ -91,9 +98,7 @@ impl Listeners {
         writer: &mut Connection,
         also: impl Fn(u64) + Send + 'static,
     ) -> rusqlite::Result<()> {
-        for listener in lock(&self.0).listeners.iter().filter_map(Weak::upgrade) {
-            lock(&listener).all = true;
-        }
+        self.report_all();
         // SAFETY: the handle is used only by the hook.
         let (this, hooked) = (self.clone(), HookConnection(unsafe { writer.handle() }));
         writer.wal_hook(Some(move |_: &mut rusqlite::hooks::Wal, frames: c_int| {

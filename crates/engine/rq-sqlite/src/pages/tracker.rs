@@ -8,6 +8,7 @@
 
 use std::{
     mem,
+    ops::Range,
     sync::{Arc, Mutex},
     thread,
     time::Instant,
@@ -21,7 +22,7 @@ use crate::{
     error::SqliteError,
     file::layout,
     file::page_set::PageSet,
-    file::sums::Sums,
+    file::sums::{ChangedPage, Sums},
     file::written::WrittenPages,
     read::page_reader::{PageReadError, PageReader, PageSnapshot},
     read::readers::Readers,
@@ -45,6 +46,8 @@ pub struct Tracker {
     version: Option<i64>,
     /// The last page that [`Self::schedule_scrub`] chose.
     last_scrub_page: u32,
+    /// The pages that the next snapshot rereads although they were not written.
+    scrub: Range<u32>,
     /// Whether the database had the table of rules 1 at the last cut.
     had_state_table: bool,
     reader: Option<PageReader>,
@@ -63,6 +66,8 @@ pub struct TrackedSnapshot {
     /// Whether other nodes must have the same pages. Under rules 1 they need not, because a page holds the membership
     /// in the encoding of the version that applied it.
     pub is_comparable: bool,
+    /// The pages in use that the scrub has found changed. [`Self::sums`] has their new content.
+    pub changed_pages: Vec<ChangedPage>,
     written: WrittenPages,
 }
 
@@ -77,6 +82,7 @@ impl Tracker {
             was_scanned: false,
             version: None,
             last_scrub_page: 0,
+            scrub: 0..0,
             had_state_table: false,
             reader: None,
             snapshot: None,
@@ -120,7 +126,7 @@ impl Tracker {
             1
         };
         self.last_scrub_page = first.saturating_add(PAGES_AT_ONCE - 1);
-        self.stale.pages.extend(first..=self.last_scrub_page);
+        self.scrub = first..self.last_scrub_page.saturating_add(1);
     }
 
     /// Whether a cut waits for [`Self::finish`].
@@ -180,13 +186,20 @@ impl Tracker {
         written.all |= mem::take(&mut self.was_scanned);
         let applied = state.applied.unwrap_or_default();
         let is_comparable = !self.had_state_table;
-        Ok(TrackedSnapshot {
+        let mut tracked = TrackedSnapshot {
             applied,
             sums: Arc::clone(&self.sums),
             reader,
             is_comparable,
+            changed_pages: Vec::new(),
             written,
-        })
+        };
+        let changed = tracked.find_changed_pages(mem::take(&mut self.scrub))?;
+        for page in &changed {
+            Arc::make_mut(&mut self.sums).pages[page.number as usize - 1] = page.after;
+        }
+        (tracked.sums, tracked.changed_pages) = (Arc::clone(&self.sums), changed);
+        Ok(tracked)
     }
 }
 
@@ -194,6 +207,32 @@ impl TrackedSnapshot {
     /// Whether a page may have been written since the previous snapshot.
     pub fn was_written(&self, page: u32) -> bool {
         self.written.all || self.written.pages.contains(page)
+    }
+
+    /// Rereads pages, and returns those in use that differ from their checksums. No commit has
+    /// changed these, because the checksum of a written page was computed within this snapshot.
+    ///
+    /// # Errors
+    /// See [`PageReadError`].
+    pub fn find_changed_pages(
+        &mut self,
+        pages: impl IntoIterator<Item = u32>,
+    ) -> Result<Vec<ChangedPage>, PageReadError> {
+        let (sums, mut changed) = (&self.sums, Vec::new());
+        self.reader.read(pages, |number, data| {
+            let after = sums.of(number, data);
+            if let Some(before) = sums.get(number)
+                && before != after
+                && changed.len() < ChangedPage::LISTED_MAX
+            {
+                changed.push(ChangedPage { number, before, after });
+            }
+        })?;
+        if !changed.is_empty() {
+            let free = self.free_pages()?;
+            changed.retain(|page| !free.contains(page.number));
+        }
+        Ok(changed)
     }
 
     /// The pages that hold no data. Their content may differ between nodes.

@@ -42,6 +42,10 @@ pub struct PageReader {
     slot: Arc<PageReaderSlot>,
 }
 
+/// Closes a [`PageReader`] from another thread.
+#[derive(Clone, Debug)]
+pub struct PageReaderHandle(Weak<PageReaderSlot>);
+
 /// Properties of the database in one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageSnapshot {
@@ -126,8 +130,7 @@ impl PageReaderRegistry {
         let page_readers = std::mem::take(&mut list.page_readers);
         drop(list);
         for slot in page_readers.into_iter().filter_map(|slot| slot.upgrade()) {
-            slot.is_closing.store(true, Ordering::Relaxed);
-            drop(slot.connection().take());
+            slot.close();
         }
     }
 
@@ -156,6 +159,25 @@ impl PageReaderSlot {
     fn connection(&self) -> MutexGuard<'_, Option<PageConnection>> {
         lock(&self.connection)
     }
+
+    fn close(&self) {
+        self.is_closing.store(true, Ordering::Relaxed);
+        drop(self.connection().take());
+    }
+}
+
+impl PageReaderHandle {
+    /// Whether the reader has been neither dropped nor closed.
+    pub fn is_open(&self) -> bool {
+        self.0.upgrade().is_some_and(|slot| !slot.is_closing.load(Ordering::Relaxed))
+    }
+
+    /// Ends the reader's transaction. All further reads fail with [`PageReadError::Interrupted`].
+    pub fn close(&self) {
+        if let Some(slot) = self.0.upgrade() {
+            slot.close();
+        }
+    }
 }
 
 impl Readers {
@@ -167,6 +189,11 @@ impl Readers {
     /// The state of the mounts as of the last applied entry.
     pub fn mount_state(&self) -> MountState {
         self.metadata().mounts(self.page_history(PageHistory::applied).index)
+    }
+
+    /// Makes every [`Tracker`](crate::Tracker) read all pages again, and accept their content.
+    pub fn reread_all_pages(&self) {
+        self.listeners().report_all();
     }
 
     /// The current size of the database.
@@ -195,6 +222,11 @@ impl Readers {
 }
 
 impl PageReader {
+    /// A handle that does not keep the reader alive.
+    pub fn handle(&self) -> PageReaderHandle {
+        PageReaderHandle(Arc::downgrade(&self.slot))
+    }
+
     /// Begins a transaction: all reads until [`end`](Self::end) see the same snapshot. An open transaction is ended
     /// first.
     ///

@@ -24,7 +24,7 @@ use rq_sync::lock;
 use rusqlite::{config::DbConfig, ffi};
 
 use crate::{
-    cost,
+    corruption, cost,
     entry::SessionState,
     error::SqliteError,
     functions,
@@ -52,6 +52,9 @@ const ALLOWANCE_TIME: Duration = Duration::from_millis(100);
 
 /// How often a query that waits for its client checks whether it must stop.
 const PAUSE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The PRAGMAs that check the database for corruption.
+const INTEGRITY_CHECKS: [&str; 2] = ["integrity_check", "quick_check"];
 
 /// A read request.
 #[derive(Clone, Debug, Default)]
@@ -91,7 +94,7 @@ impl Query<'_> {
     /// Whether the query may run an integrity check. That needs a new connection: FTS5 caches the structure of an index
     /// it has read, and would report an index that changed since as damaged.
     fn checks_integrity(&self) -> bool {
-        let checks = |sql| ["integrity_check", "quick_check"].iter().any(|it| mentions(sql, it));
+        let checks = |sql| INTEGRITY_CHECKS.iter().any(|it| mentions(sql, it));
         self.statements.iter().any(|statement| checks(&statement.sql))
     }
 }
@@ -142,6 +145,7 @@ impl Readers {
             return Ok(QueryEnd::Yielded);
         };
         if checks_integrity {
+            corruption::count_check();
             loan.renew()?;
         }
         self.run_on(loan.reader(), query, sink)
@@ -598,7 +602,12 @@ impl QueryControl {
             return Ok(End::Empty);
         }
         let width = columns.len();
+        // The PRAGMAs name their only column after themselves.
+        let is_check = matches!(columns, [only] if INTEGRITY_CHECKS.contains(&&*only.name));
         sink.columns(columns);
+        if is_check && more && statement.value(0) != ValueRef::Text(b"ok") {
+            corruption::count_error();
+        }
         let mut spare: Vec<ValueRef<'static>> = Vec::with_capacity(width);
         while more {
             let mut row = recycle(spare);

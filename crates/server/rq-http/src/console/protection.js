@@ -68,7 +68,8 @@ export function archive(seen) {
   }
   const { url, writing, restorable, behind_since, proof } = status.archive;
   const tested = proof.time ? `Verified by a restore test ${ago(Date.parse(proof.time), now)}` : "No restore test yet";
-  const details = hint(`${tested}. Archive: `, code(url));
+  const omitted = proof.checksums_only ? ". For lack of disk space, only checksums are compared now" : "";
+  const details = hint(`${tested}${omitted}. Archive: `, code(url));
   if (!writing)
     return card(title, "No node reports that it writes the archive", details, ...seeLeader(seen, "writes the archive"));
   if (!restorable) return card(title, "The restorable range is not known yet", details);

@@ -6,8 +6,9 @@ mod text;
 
 use std::fs;
 
-use http::{StatusCode, header::CONTENT_TYPE};
-use rq_api::{error::Code, statement::decode_text};
+use http::{HeaderValue, StatusCode, header::CONTENT_TYPE};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use rq_api::{error::Code, headers::WARNING, statement::decode_text};
 use rq_node::{
     AdoptError, LoadProgress, Node, Replacement, ReplacementError, Request, RequestKind,
     ScriptError,
@@ -37,6 +38,15 @@ const SQLITE_FILE_BYTES_MIN: usize = 32;
 
 /// The size of the largest script that is loaded into an empty database as one write.
 const FIRST_SCRIPT_BYTES: u64 = 16 << 20;
+
+/// A warning is cut at this many characters, so that proxies accept its header.
+const WARNING_CHARACTERS_MAX: usize = 400;
+
+/// The ASCII characters that are encoded in a warning.
+const ENCODED: &AsciiSet = &CONTROLS.add(b'%');
+
+/// A successful replacement of the database, and the warnings of its integrity check.
+type Replaced = (ExecutionSummary, Vec<String>);
 
 /// Runs a SQL script, or replaces the database with a SQLite file.
 pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
@@ -77,12 +87,27 @@ pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
     load_reply(call, replace(call, replacement, mark).await)
 }
 
-fn load_reply(call: &HttpCall<'_>, replaced: Result<ExecutionSummary, ReplacementError>) -> Reply {
+fn load_reply(call: &HttpCall<'_>, replaced: Result<Replaced, ReplacementError>) -> Reply {
     match replaced {
-        Ok(done) => results::reply(call, results::encoder(call, RequestKind::Execute), done),
+        Ok((done, warnings)) => {
+            let reply = results::reply(call, results::encoder(call, RequestKind::Execute), done);
+            with_warnings(reply, &warnings)
+        }
         Err(ReplacementError::Node(error)) => error::text_reply(call, &error, ""),
         Err(error) => failure_reply(call, &error, StatusCode::INTERNAL_SERVER_ERROR),
     }
+}
+
+fn with_warnings(mut reply: Reply, warnings: &[String]) -> Reply {
+    for warning in warnings {
+        let mut text: String = warning.chars().take(WARNING_CHARACTERS_MAX).collect();
+        if text.len() < warning.len() {
+            text.push_str("... (the node's log has the rest)");
+        }
+        let value = HeaderValue::try_from(utf8_percent_encode(&text, ENCODED).to_string());
+        reply.overrides.get_or_insert_default().append(WARNING, value.expect("it is printable"));
+    }
+    reply
 }
 
 /// Whether a script runs as one write, which needs several times its size in memory, rather than on a copy of the
@@ -283,9 +308,9 @@ pub(crate) async fn boot(call: &mut HttpCall<'_>) -> Reply {
         return progress::replace(call, &node, replacement, mark);
     }
     match replace(call, replacement, mark).await {
-        Ok(_) => {
+        Ok((_, warnings)) => {
             call.service.metrics.boots_done.increment();
-            Reply::empty(StatusCode::OK)
+            with_warnings(Reply::empty(StatusCode::OK), &warnings)
         }
         Err(ReplacementError::Node(error)) => error::text_reply(call, &error, ""),
         Err(error) => failure_reply(call, &error, StatusCode::SERVICE_UNAVAILABLE),
@@ -354,7 +379,7 @@ async fn replace(
     call: &HttpCall<'_>,
     replacement: Replacement,
     mark: Option<u64>,
-) -> Result<ExecutionSummary, ReplacementError> {
+) -> Result<Replaced, ReplacementError> {
     let node = call.service.node()?;
     let metrics = &call.service.metrics;
     if !node.is_leader() {
@@ -363,7 +388,7 @@ async fn replace(
     let (route, progress) = (call.route(), LoadProgress::default());
     let index = node.replace_database_unless_changed(replacement, mark, &route, &progress).await?;
     metrics.loads_done.increment();
-    Ok(ExecutionSummary::replaced(index))
+    Ok((ExecutionSummary::replaced(index), progress.warnings()))
 }
 
 #[cfg(test)]

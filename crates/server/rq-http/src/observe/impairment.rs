@@ -24,11 +24,13 @@ pub(super) const KINDS: &[ImpairmentKind] = &[
     ImpairmentKind::Stopped,
     ImpairmentKind::Diverged,
     ImpairmentKind::WalHeld,
+    ImpairmentKind::Damaged,
     ImpairmentKind::PossibleDamage,
     ImpairmentKind::Upgrading,
     ImpairmentKind::AwaitsCluster,
 ];
 
+const DAMAGE_REMEDY: &str = rq_health::Impairment::DAMAGE_REMEDY;
 const REPAIR_REMEDY: &str =
     "To give all of them the database of one node: rqctl recover repair --from NODE";
 
@@ -45,6 +47,8 @@ pub(super) fn details(impairment: &Impairment) -> rq_health::Impairment {
         }
         Impairment::ApplyStalled { remedy, .. } => (false, remedy.clone()),
         Impairment::Diverged { is_outvoted: false, .. } => (false, Some(REPAIR_REMEDY.to_owned())),
+        // The tools of earlier releases have no advice for this kind.
+        Impairment::Damaged { .. } => (false, Some(DAMAGE_REMEDY.to_owned())),
         _ => (false, None),
     };
     rq_health::Impairment {
@@ -70,6 +74,7 @@ pub(super) fn kind(impairment: &Impairment) -> ImpairmentKind {
         Impairment::Stopped { .. } => ImpairmentKind::Stopped,
         Impairment::Diverged { .. } => ImpairmentKind::Diverged,
         Impairment::WalHeld { .. } => ImpairmentKind::WalHeld,
+        Impairment::Damaged { .. } => ImpairmentKind::Damaged,
         Impairment::PossibleDamage { .. } => ImpairmentKind::PossibleDamage,
         Impairment::Upgrading { .. } => ImpairmentKind::Upgrading,
         Impairment::AwaitsCluster { .. } => ImpairmentKind::AwaitsCluster,
@@ -122,9 +127,12 @@ pub(super) fn message(impairment: &Impairment) -> String {
                 "members hold different databases after entry {index}, and none has a majority. {REPAIR_REMEDY}"
             )
         }
+        Impairment::Damaged { reason } => {
+            format!("the database is damaged: {reason}. {DAMAGE_REMEDY}")
+        }
         Impairment::PossibleDamage { index, reason } => format!(
             "entry {index} was skipped ({reason}), so the database may be damaged: run PRAGMA integrity_check. A \
-             restart clears this report"
+             passed check or a restart clears this report"
         ),
         Impairment::SettingsDiffer { sentence } | Impairment::WalHeld { sentence } => {
             sentence.clone()

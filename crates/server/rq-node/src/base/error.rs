@@ -335,6 +335,15 @@ pub enum OpenError {
 }
 
 impl OpenError {
+    /// Whether damage to the database file can be the cause.
+    pub fn may_be_damage(&self) -> bool {
+        match self {
+            Self::Database(error) => error.may_be_damage(),
+            Self::DatabaseBehind { .. } | Self::Doubtful { .. } => true,
+            _ => false,
+        }
+    }
+
     /// Whether another program has rebuilt the database, so that only other members can say what it must hold.
     pub fn is_rebuilt(&self) -> bool {
         matches!(self, Self::Database(rq_sqlite::OpenError::Rebuilt { .. }))

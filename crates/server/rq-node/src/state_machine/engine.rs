@@ -68,6 +68,9 @@ pub(crate) struct Engine {
     history: Arc<History>,
     pub(crate) readers: Readers,
     pub(crate) wal: WalSize,
+    /// The entry that the database had applied when this process opened it; `None` if another
+    /// program may have written to the file before.
+    pub(crate) opened_at: Option<u64>,
     /// How many times the WAL file was found too large.
     checks: AtomicU64,
     /// The size of the WAL at the last check, in bytes.
@@ -126,6 +129,7 @@ impl Engine {
             .map_err(|error| OpenError::Thread(error.to_string()))?;
         Ok(Arc::new(Self {
             wal,
+            opened_at: opened.state.applied.filter(|_| opened.is_as_left).map(|id| id.index),
             incoming_loads,
             commits,
             parking,

@@ -4,6 +4,7 @@ pub(crate) mod apply;
 pub(crate) mod backup;
 pub(crate) mod cdc;
 pub(crate) mod current_entry;
+pub(crate) mod damage;
 pub(crate) mod engine;
 pub(crate) mod history;
 pub(crate) mod parking;

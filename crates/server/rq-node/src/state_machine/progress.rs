@@ -23,7 +23,7 @@ use crate::testing::simulator::watch;
 use crate::{
     Error, Impairment,
     base::{disk_state::DiskState, read_demand::ReadDemand},
-    state_machine::{current_entry::CurrentEntry, parking::fence::Fence},
+    state_machine::{current_entry::CurrentEntry, damage::DamageRecord, parking::fence::Fence},
 };
 
 /// Commits reported within this interval are treated as simultaneous.
@@ -54,6 +54,7 @@ pub(crate) struct Progress {
     is_outvoted: AtomicBool,
     awaits_copy: AtomicBool,
     health: Mutex<Health>,
+    pub(crate) damage: DamageRecord,
     applying: Mutex<Option<CurrentEntry>>,
     leader: Mutex<LeaderContact>,
     /// Changes at the first contact with the leader, and when contact resumes after a pause.
@@ -163,6 +164,7 @@ impl Progress {
             is_outvoted: AtomicBool::new(false),
             awaits_copy: AtomicBool::new(false),
             health: Mutex::default(),
+            damage: DamageRecord::default(),
             applying: Mutex::default(),
             leader: Mutex::default(),
             contact_resumptions: watch::Sender::new(0),
@@ -365,9 +367,13 @@ impl Progress {
         lock(&self.health).apply_stalled = stalled;
     }
 
-    /// Records that a damaged database may be the cause of a skipped entry.
-    pub(crate) fn record_possible_damage(&self, index: u64, failure: String) {
-        lock(&self.health).possible_damage = Some((index, failure));
+    /// Sets the skipped entry whose cause may be a damaged database, with its failure.
+    pub(crate) fn set_possible_damage(&self, skipped: Option<(u64, String)>) {
+        lock(&self.health).possible_damage = skipped;
+    }
+
+    pub(crate) fn has_possible_damage(&self) -> bool {
+        lock(&self.health).possible_damage.is_some()
     }
 
     /// Records that entries were rejected for lack of space, and what the leader had committed by then.
@@ -605,7 +611,9 @@ impl Progress {
         if let Some(index) = health.divergence_index {
             impairments.push(Impairment::Diverged { index, is_outvoted: self.is_outvoted() });
         }
-        if let Some((index, reason)) = health.possible_damage.clone() {
+        if let Some(reason) = self.damage.reason() {
+            impairments.push(Impairment::Damaged { reason });
+        } else if let Some((index, reason)) = health.possible_damage.clone() {
             impairments.push(Impairment::PossibleDamage { index, reason });
         }
         if let Some(at_ms) = health.removed_at_ms {

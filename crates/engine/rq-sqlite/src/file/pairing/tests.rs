@@ -8,7 +8,6 @@ use super::*;
 use crate::{
     copy::stored_state::stored_state,
     database::open_parts,
-    error::OpenError,
     options::Options,
     testing::{BareDatabase, options_in},
 };
@@ -46,7 +45,7 @@ fn written(backfilled: u64) -> (TempDir, Options, Copies) {
 fn a_file_and_its_own_wal_are_opened() {
     for backfilled in [10, 15, 20] {
         let (_directory, options, _copies) = written(backfilled);
-        assert!(wal_matches_database(&options.path).unwrap(), "{backfilled}");
+        assert_eq!(examine(&options.path).unwrap(), Pairing::Untouched, "{backfilled}");
         let seen = stored_state(&options.path, &options.notes).unwrap();
         let state = open_parts(&options).unwrap().opened.state;
         assert_eq!(state.applied.map(|id| id.index), Some(20));
@@ -83,7 +82,7 @@ fn a_foreign_file_is_refused_even_with_the_first_wal() {
     };
     let (directory, options, _copies) = written(15);
     for (_directory, options) in [first, (directory, options)] {
-        assert!(wal_matches_database(&options.path).unwrap());
+        require_match(&options.path).unwrap();
         fs::copy(&foreign, &options.path).unwrap();
         let error = open_parts(&options).unwrap_err();
         assert!(matches!(error, OpenError::Mixed { .. }), "{error}");
@@ -117,4 +116,24 @@ fn a_wal_without_a_complete_transaction_is_ignored() {
         panic!()
     };
     assert!(before.index < last.index, "{before:?}");
+}
+
+#[test]
+fn a_damaged_first_page_is_not_taken_for_another_database() {
+    let (_directory, options, _copies) = written(15);
+    let mut content = fs::read(&options.path).unwrap();
+    content[..4096].fill(0);
+    fs::write(&options.path, content).unwrap();
+    let error = open_parts(&options).unwrap_err();
+    assert!(matches!(error, OpenError::NotADatabase { .. }), "{error}");
+}
+
+#[test]
+fn the_wal_reveals_the_write_of_another_program() {
+    let (_directory, options, _copies) = written(15);
+    let other = rusqlite::Connection::open(&options.path).unwrap();
+    other.execute_batch("UPDATE t SET x = zeroblob(4999) WHERE rowid = 1").unwrap();
+    assert_eq!(examine(&options.path).unwrap(), Pairing::Matching);
+    drop(other);
+    assert!(!open_parts(&options).unwrap().opened.is_as_left);
 }

@@ -153,7 +153,7 @@ fn damage_before_a_later_batch_is_reported_with_file_and_offset() {
     let Error::Corrupt { path: named, offset, .. } = &error else { panic!("{error}") };
     assert_eq!((named, *offset), (&path, third as u64));
     let text = error.to_string();
-    for part in [path.to_str().unwrap(), &third.to_string(), "record 2", "record 4", "backup"] {
+    for part in [path.to_str().unwrap(), &third.to_string(), "record 2", "record 4", "runbook"] {
         assert!(text.contains(part), "{part} in {text}");
     }
     assert_eq!(fs::read(&path).unwrap(), bytes, "nothing is changed");

@@ -2,7 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use rq_sqlite::{PageReadError, Readers, TrackedSnapshot, Tracker};
+use rq_sqlite::{
+    ChangedPage, PageReadError, PageReaderHandle, PageSet, Readers, TrackedSnapshot, Tracker,
+};
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -13,6 +15,9 @@ use crate::{
 
 /// The delay before retrying a request to the leader.
 const RETRY: Duration = Duration::from_millis(100);
+
+const STREAM_CANCELLED: &str = "an upload to the archive was cancelled: the disk has no space for a local copy, and \
+    the WAL grew too much while the upload was read from the live database; free disk space, or pause large writes";
 
 impl Node {
     /// The term, if this node is the leader, is ready, and has applied all that its predecessors committed.
@@ -52,6 +57,43 @@ impl Node {
             tracker.prepare(gently)?;
             cached_tracker.insert(applier.cut(tracker)?).finish()
         }
+    }
+
+    /// The pages in use that are known to have changed without a commit.
+    pub fn changed_pages(&self) -> Vec<ChangedPage> {
+        self.inner().state.progress.damage.changed_pages()
+    }
+
+    /// Reports the database as damaged, because these pages in use have changed without a commit.
+    /// Waits for the disk.
+    pub fn report_changed_pages(&self, pages: &[ChangedPage]) {
+        self.inner().state.progress.damage.add_pages(pages);
+    }
+
+    /// The pages that were written after the entry `index`, if this process has opened the
+    /// database in the state of that entry, and still remembers all writes since.
+    ///
+    /// A node with other members returns `None`, because the state that the caller compares with
+    /// may be another member's, and so may be the damaged one.
+    pub fn pages_written_since(&self, index: u64) -> Option<PageSet> {
+        let inner = self.inner();
+        let opened_at = inner.state.engine.opened_at.filter(|_| self.is_alone())?;
+        let last_change = *inner.state.engine.last_change_at_opening.get()?;
+        if !(last_change..=opened_at).contains(&index) {
+            return None;
+        }
+        let readers = &inner.state.engine.readers;
+        let pages =
+            readers.page_history(|history| history.pages_since(history.id_at(opened_at)?))?;
+        Some(pages.into_iter().collect())
+    }
+
+    /// Returns a task that closes the reader of an upload before the WAL can fill the disk.
+    pub fn limit_archive_reader(
+        &self,
+        reader: PageReaderHandle,
+    ) -> impl Future<Output = ()> + use<> {
+        self.inner().state.copier.cancel_at_wal_limit(reader, STREAM_CANCELLED)
     }
 
     /// Appends a no-op entry to the log, if this node is the leader.

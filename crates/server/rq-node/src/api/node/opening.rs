@@ -17,7 +17,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rq_sqlite::{Database, StoredState};
+use rq_sqlite::{CorruptionSigns, Database, StoredState};
 use rq_storage::{Execution, Log};
 use rq_sync::lock;
 
@@ -42,6 +42,7 @@ use crate::{
             self,
             repair::{Installers, RepairInbox},
         },
+        damage,
         maintenance::{disk_watch, periodic},
         skipping,
     },
@@ -57,8 +58,8 @@ use crate::{
     },
     serving::hosting::{directory, mount::renewal},
     state_machine::{
-        StateLayer, backup::DatabaseCopier, engine::Engine, parking::Parking, progress::Progress,
-        space::DiskSpace,
+        StateLayer, backup::DatabaseCopier, damage::DamageRecord, engine::Engine, parking::Parking,
+        progress::Progress, space::DiskSpace,
     },
 };
 
@@ -78,6 +79,7 @@ impl Node {
         if let Some(release) = options.compatible_with {
             environment.rules = environment.rules.min(release.rules);
         }
+        let signs_at_start = CorruptionSigns::current();
         let (layers, repair) = LowerLayers::start(&Arc::new(options), &environment).await?;
         let ReplicationLayer { consensus, log, receiver, .. } = &*layers.replication;
         let raft_handler = consensus.handler(Arc::clone(&layers.base.identity), log.clone());
@@ -105,6 +107,10 @@ impl Node {
         ));
         if !inner.base.options.check_interval.is_zero() {
             tokio::spawn(consistency::watch(Arc::downgrade(&inner.control.checks)));
+        }
+        // The signs of corruption are those of the whole process, which a simulation shares.
+        if environment.execution == Execution::Threads {
+            tokio::spawn(damage::watch(Arc::downgrade(&inner.state), signs_at_start));
         }
         environment.network.listen(Some(Arc::new(Service::new(&inner, raft_handler, receiver))));
         Ok(Self { inner })
@@ -162,11 +168,10 @@ impl LowerLayers {
         let stores = Stores::open(options, environment)?;
         check_compatibility(options, &stores)?;
         let parking = parking(environment, &stores)?;
+        let progress = progress(options, environment, &stores, &parking);
         let Stores { cluster, paths, log, database, metrics, changes, history } = stores;
         let StoredState { applied, membership, .. } = database.opened.state.clone();
         let stored = raft::membership::stored(membership.as_ref()).map_err(OpenError::Log)?;
-        let progress = Progress::new(applied, options.limits.free_bytes_min);
-        let progress = Arc::new(progress.with_fence(Arc::clone(&parking.fence)));
         let root = &options.directory;
         let recorders = (&changes, &history);
         let engine =
@@ -268,6 +273,21 @@ fn parking(environment: &Environment, stores: &Stores) -> Result<Arc<Parking>, O
     Ok(Arc::new(parking))
 }
 
+/// Creates the shared state, with the report of damage that an earlier process has left.
+fn progress(
+    options: &Options,
+    environment: &Environment,
+    stores: &Stores,
+    parking: &Parking,
+) -> Arc<Progress> {
+    let applied = stores.database.opened.state.applied;
+    let mut progress = Progress::new(applied, options.limits.free_bytes_min);
+    if environment.execution == Execution::Threads {
+        progress.damage = DamageRecord::open(&environment.files, &stores.paths.raft);
+    }
+    Arc::new(progress.with_fence(Arc::clone(&parking.fence)))
+}
+
 /// Creates the log store for Raft.
 fn log_store(
     environment: &Environment,
@@ -281,7 +301,8 @@ fn log_store(
     let (progress, durability) = (Arc::clone(progress), Arc::clone(&engine.durability));
     let store = LogStore::new(log.clone(), Arc::clone(&progress), durability, Arc::clone(metrics));
     let store = store.without(void);
-    progress.record_change(store.last_change(progress.last_change()));
+    let last_change = store.last_change(progress.last_change());
+    progress.record_change(*engine.last_change_at_opening.get_or_init(|| last_change));
     Ok(store)
 }
 

@@ -114,6 +114,11 @@ pub enum Impairment {
         /// Whether a majority of voters agrees on another checksum. If so, this database is being repaired.
         is_outvoted: bool,
     },
+    /// The database file is damaged. Requests that avoid the damaged pages still succeed.
+    Damaged {
+        /// The evidence.
+        reason: String,
+    },
     /// An entry was skipped because SQLite reported corruption, or on a single node, whose disk may be at fault.
     PossibleDamage {
         /// The index of the affected entry.

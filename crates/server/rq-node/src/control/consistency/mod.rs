@@ -5,6 +5,9 @@
 //! log, and needs no new rules. Each member asks the voters for their recent checksums (`verdict`). If a majority
 //! agrees on another one, the member stops serving and fetches the pages that differ (`repair`). Databases of rules 1
 //! are not compared.
+//!
+//! Each check also rereads some pages that no entry has written, and reports damage if they have changed. A node
+//! without other members does only that.
 
 mod evidence;
 pub(crate) mod repair;
@@ -29,7 +32,7 @@ use crate::{
     base::{BaseLayer, observe::status::Explanation},
     control::consistency::repair::RepairInbox,
     replication::{ReplicationLayer, rpc::client::CONTACT_TIMEOUT},
-    state_machine::{StateLayer, engine::Engine},
+    state_machine::{StateLayer, engine::Engine, progress::Progress},
 };
 
 /// Number of recent checksums kept for members that lag.
@@ -73,16 +76,21 @@ pub(crate) async fn watch(node: Weak<Checks>) {
             sleep(interval).await;
         }
         let Some(checks) = running() else { return };
-        if checks.replication.consensus.is_alone() || checks.state.progress.stop_reason().is_some()
-        {
+        let is_alone = checks.replication.consensus.is_alone();
+        let has_stopped = checks.state.progress.stop_reason().is_some();
+        if is_alone || has_stopped {
             checks.state.progress.set_divergence(None);
+        }
+        if has_stopped {
             tracker = None;
             continue;
         }
         let known = tracker.take().unwrap_or_else(|| Tracker::new(&checks.state.engine.readers));
-        let engine = Arc::clone(&checks.state.engine);
+        let parts = (Arc::clone(&checks.state.engine), Arc::clone(&checks.state.progress));
         drop(checks);
-        let Some((known, check)) = next_check(known, engine, interval).await else { continue };
+        let Some((known, check)) = next_check(known, parts, interval, is_alone).await else {
+            continue;
+        };
         tracker = Some(known);
         let Some(check) = check else { continue };
         let Some(checks) = running() else { return };
@@ -97,8 +105,9 @@ pub(crate) async fn watch(node: Weak<Checks>) {
 /// members'. `None` if the database is being replaced or cannot be read; the applier reports such faults.
 async fn next_check(
     mut tracker: Tracker,
-    engine: Arc<Engine>,
+    (engine, progress): (Arc<Engine>, Arc<Progress>),
     interval: Duration,
+    is_alone: bool,
 ) -> Option<(Tracker, Option<(u64, u64)>)> {
     let prepare = move || {
         tracker.prepare(true).ok()?;
@@ -112,6 +121,10 @@ async fn next_check(
             tracker = engine.applier.cut(tracker).ok()?;
         }
         let mut moment = tracker.finish().ok()?;
+        progress.damage.add_pages(&moment.changed_pages);
+        if is_alone {
+            return Some((tracker, None));
+        }
         let check = (moment.applied.index, moment.checksum().ok()?);
         Some((tracker, moment.is_comparable.then_some(check)))
     };

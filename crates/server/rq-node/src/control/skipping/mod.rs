@@ -240,7 +240,7 @@ impl Case {
                 if let Obstacle::Failed(failure) = &self.parked.obstacle
                     && (self.deciders.len() == 1 || failure.contains("malformed"))
                 {
-                    node.state.progress.record_possible_damage(index, failure.clone());
+                    node.state.progress.set_possible_damage(Some((index, failure.clone())));
                 }
             }
             SkipDecision::Follow { confirmed, mut skipped } => {

@@ -55,9 +55,9 @@ impl Loads {
     ) -> Result<bool, ReplacementError> {
         self.state.progress.check_open()?;
         let mut adopted = self.adopt(file).await?;
-        adopted.check().await?;
+        adopted.report = Some(adopted.check().await?);
         // The file may be sent more than once.
-        (adopted.is_checked, adopted.is_kept) = (true, false);
+        adopted.is_kept = false;
         loop {
             if self.state.progress.is_stopping() {
                 return Err(Error::ShuttingDown.into());

@@ -35,7 +35,7 @@ use std::{
     path::Path,
     pin::pin,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -43,7 +43,8 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, future, stream};
-use rq_sqlite::{AdoptError, OLDEST_RULES, ScriptError};
+use rq_sqlite::{AdoptError, CheckReport, OLDEST_RULES, ScriptError};
+use rq_sync::lock;
 use thiserror::Error;
 
 use self::direct::DirectTransfer;
@@ -102,9 +103,15 @@ pub struct LoadProgress {
     sent: AtomicU64,
     /// The size of the load; zero until the size is known.
     total: AtomicU64,
+    warnings: Mutex<Vec<String>>,
 }
 
 impl LoadProgress {
+    /// What the integrity check of the database has warned of, once the load has succeeded.
+    pub fn warnings(&self) -> Vec<String> {
+        lock(&self.warnings).clone()
+    }
+
     /// The bytes sent and the total; `None` until the total is known.
     pub fn bytes(&self) -> Option<(u64, u64)> {
         match self.total.load(Ordering::Relaxed) {
@@ -194,8 +201,8 @@ impl Drop for AbortOnDrop {
 /// A database file converted to this program's settings.
 struct AdoptedFile {
     file: ScratchFile,
-    /// Whether the whole file has been checked.
-    is_checked: bool,
+    /// The result of checking the whole file, if that has been done.
+    report: Option<CheckReport>,
     /// Whether this node installs the file as its database instead of writing a copy. If so, the file can be sent only
     /// once, because afterwards it may be the live database.
     is_kept: bool,
@@ -203,12 +210,12 @@ struct AdoptedFile {
 
 impl AdoptedFile {
     /// Starts verifying the file, unless it has been verified.
-    fn check(&self) -> impl Future<Output = Result<(), ReplacementError>> + use<> {
-        let path = self.file.path().to_owned();
-        let check = move || rq_sqlite::check_file(&path);
-        let checking = (!self.is_checked).then(|| tokio::task::spawn_blocking(check));
+    fn check(&self) -> impl Future<Output = Result<CheckReport, ReplacementError>> + use<> {
+        let (path, known) = (self.file.path().to_owned(), self.report.clone());
+        let check = move || rq_sqlite::examine_file(&path);
+        let checking = known.is_none().then(|| tokio::task::spawn_blocking(check));
         async move {
-            let Some(checking) = checking else { return Ok(()) };
+            let Some(checking) = checking else { return Ok(known.unwrap_or_default()) };
             Ok(checking.await.map_err(|_| Error::ShuttingDown)??)
         }
     }
@@ -307,8 +314,8 @@ impl Loads {
         blocking(move || {
             rq_sqlite::check_schema_memory(file.path(), write_memory)?;
             let adopted = copier.new_file();
-            let is_checked = rq_sqlite::adopt(file.path(), adopted.path())?;
-            Ok(AdoptedFile { file: adopted, is_checked, is_kept: true })
+            let report = rq_sqlite::adopt(file.path(), adopted.path())?;
+            Ok(AdoptedFile { file: adopted, report, is_kept: true })
         })
         .await
     }
@@ -328,7 +335,10 @@ impl Loads {
         let load = crate::base::identity::random(&self.base.environment);
         let mut unfinished =
             AbortOnDrop { loads: Arc::clone(self), load, route: Some(route.clone()) };
-        let checking = adopted.check();
+        let checking = adopted.check().map_ok(|report| {
+            report.log();
+            *lock(&progress.warnings) = report.warnings();
+        });
         if adopted.is_kept {
             let own = path.to_owned();
             blocking::<_, ReplacementError>(move || Ok(rq_sqlite::sync_adopted(&own)?)).await?;

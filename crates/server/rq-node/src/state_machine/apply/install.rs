@@ -161,6 +161,8 @@ impl Worker {
         drop(former.map(rq_storage::Disposable));
         stall.end();
         self.is_decider = None;
+        self.progress.damage.clear();
+        self.progress.set_possible_damage(None);
         if let Some(writer) = &self.writer {
             self.parking.reload_skips(writer);
         }

@@ -5,12 +5,12 @@
 
 use std::{
     io::{self, Write},
-    sync::{Arc, Weak},
+    sync::Arc,
     time::Duration,
 };
 
 use rq_compression::Compression;
-use rq_sqlite::{EntryId, Export, ExportError, PageReadError, WalSize};
+use rq_sqlite::{EntryId, Export, ExportError, PageReadError, PageReaderHandle};
 
 use super::{
     CopyError, CopyForm, DatabaseCopier, DatabaseCopy, HashingWriter, ScratchFile, Sha256,
@@ -22,6 +22,9 @@ const WAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The WAL may always grow by this many bytes, so that an election or a few small writes do not cancel a backup.
 const WAL_GROWTH_MIN: u64 = 1 << 20;
+
+const BACKUP_CANCELLED: &str = "a backup was cancelled: the disk has no space for a local copy, and the WAL grew too \
+    much while the backup was read from the live database; free disk space, pause writes, or back up another node";
 
 /// The format in which a backup is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,8 +66,7 @@ impl DatabaseCopier {
         let reading = tokio::task::spawn_blocking(move || {
             let made_at_ms = copier.environment.clock.now_ms();
             let export = Arc::new(copier.begin_export(form)?);
-            let limit = copier.wal_limit();
-            tokio::spawn(cancel_at_wal_limit(limit, copier.wal.clone(), Arc::downgrade(&export)));
+            tokio::spawn(copier.cancel_at_wal_limit(export.handle(), BACKUP_CANCELLED));
             let mut sink = io::sink();
             let mut hashing_writer = HashingWriter::new(&mut sink);
             match export.write_to(&mut hashing_writer) {
@@ -88,20 +90,25 @@ impl DatabaseCopier {
         let limit = now.saturating_add(usable / 2).min(self.wal_bytes_max / 2);
         limit.max(now + WAL_GROWTH_MIN)
     }
-}
 
-/// Cancels `export` when the WAL exceeds `limit` bytes. Returns when the export is dropped.
-async fn cancel_at_wal_limit(limit: u64, wal: WalSize, export: Weak<Export>) {
-    while export.strong_count() > 0 && wal.bytes() <= limit {
-        tokio::time::sleep(WAL_POLL_INTERVAL).await;
+    /// Returns a task that closes a reader of the live database, and logs `warning`, when the WAL
+    /// has grown too much. The task ends with the reader.
+    pub(crate) fn cancel_at_wal_limit(
+        &self,
+        reader: PageReaderHandle,
+        warning: &'static str,
+    ) -> impl Future<Output = ()> + use<> {
+        let (limit, wal) = (self.wal_limit(), self.wal.clone());
+        async move {
+            while reader.is_open() && wal.bytes() <= limit {
+                tokio::time::sleep(WAL_POLL_INTERVAL).await;
+            }
+            if reader.is_open() {
+                drop(tokio::task::spawn_blocking(move || reader.close()).await);
+                tracing::warn!(component = "store", "{warning}");
+            }
+        }
     }
-    let Some(export) = export.upgrade() else { return };
-    drop(tokio::task::spawn_blocking(move || export.cancel()).await);
-    tracing::warn!(
-        component = "store",
-        "a backup was cancelled: the disk has no space for a local copy, and the WAL grew too much while the backup was \
-         read from the live database; free disk space, pause writes, or back up another node"
-    );
 }
 
 impl Backup {

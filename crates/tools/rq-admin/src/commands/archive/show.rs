@@ -1,7 +1,7 @@
 //! `archive show`, `points` and `verify`: inspect an archive.
 
 use rq_api::status::friendly_bytes;
-use rq_archive::{At, Catalog, Depth, Gap, Hold, Point, Timeline};
+use rq_archive::{At, Catalog, ChecksumTest, Depth, Gap, Hold, Point, Proof, Timeline};
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::Progress,
@@ -71,9 +71,7 @@ pub(super) async fn show(context: &Context, catalog: Catalog) -> Result<(), Fail
     let gaps = gaps(&catalog, ends.first());
     rows.extend(gaps.iter().map(gap_row));
     let mut text = table(&[], rows.into_iter().map(|(name, value)| vec![name, value]));
-    text.extend(
-        proof.error.iter().map(|error| format!("! the last restore test failed: {error}\n")),
-    );
+    text.extend(restore_test_warning(&proof));
     text.extend(losses.iter().map(|loss| format!("! files are missing or damaged: {loss}\n")));
     let data = json!({
         "url": url, "owner": owner, "released": is_released, "points": count, "oldest": ends.first(), "newest": ends.last(),
@@ -81,6 +79,16 @@ pub(super) async fn show(context: &Context, catalog: Catalog) -> Result<(), Fail
         "recipients": recipients,
     });
     context.print(&Report { data, names: vec![url], text })
+}
+
+/// The line for a restore test that has failed, or could only verify checksums.
+fn restore_test_warning(proof: &Proof) -> Option<String> {
+    if let Some(error) = &proof.error {
+        return Some(format!("! the last restore test failed: {error}\n"));
+    }
+    let ChecksumTest { txid, time, reason } = proof.checksums_only.as_ref()?;
+    let age = catalog::age(*time, catalog::now());
+    Some(format!("! only the checksums of tx{txid} were compared, {age} ago: {reason}\n"))
 }
 
 /// Describes each timeline and where it forks, if there are several.

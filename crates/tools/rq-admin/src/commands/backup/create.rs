@@ -8,7 +8,7 @@ use std::{
 use jiff::Timestamp;
 use rq_api::{
     headers,
-    params::{BackupFormat, Compression as Asked, Params},
+    params::{BackupFormat, Compression as Asked, Level, Params},
     paths,
     status::friendly_bytes,
 };
@@ -36,6 +36,7 @@ use crate::{
         cloud,
         encryptor::{Encryptor, recipients},
         inspector::{Digest, Inspected, Inspector, Kind},
+        integrity::check_integrity,
         output::BackupOutput,
         rate_limit::RateLimit,
         scratch_file::ScratchFile,
@@ -52,6 +53,9 @@ const FIRST_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The longest delay between retries.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
+
+/// How long the node may take to find the damage that the check of its backup has found.
+const NODE_CHECK_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// `backup create`.
 pub async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failure> {
@@ -345,7 +349,9 @@ async fn download(
         None => plain.as_deref().filter(|_| needs_check),
     };
     match (file, kind) {
-        (Some(file), Kind::Sqlite) => check_database(context, file).await?,
+        (Some(file), Kind::Sqlite) => {
+            check_database(context, file, &client, args.node.is_some()).await?;
+        }
         (Some(file), Kind::Sql) => check_dump(context, file).await?,
         (None, _) => {}
     }
@@ -525,14 +531,24 @@ fn compare_checksums(checksum: &Digest, metadata: &ServerMetadata) -> Result<(),
     Ok(())
 }
 
-/// Runs SQLite's integrity check on the backup.
-async fn check_database(context: &Context, file: &Path) -> Result<(), Failure> {
-    crate::backup::integrity::check_integrity(file, context.progress()).await.map_err(|failure| {
-        Failure {
-            message: format!("{}; use --no-check to keep the backup anyway", failure.message),
-            ..failure
-        }
-    })
+/// Runs SQLite's integrity check on the backup. `client` has sent it: the leader's database, or its own if `is_own`.
+async fn check_database(
+    context: &Context,
+    file: &Path,
+    client: &Client,
+    is_own: bool,
+) -> Result<(), Failure> {
+    let Err(mut failure) = check_integrity(file, context.progress()).await else { return Ok(()) };
+    failure.message.push_str("; use --no-check to keep the backup anyway");
+    if failure.exit == Exit::Invalid {
+        failure.message.push_str(", and follow: rqctl runbook damaged-file");
+        // The node has only copied pages. Let it meet the damage too, so that its status shows it.
+        let check = [Statement::new("PRAGMA integrity_check(1)")];
+        let level = if is_own { Level::None } else { Level::Weak };
+        let params = Params { level, ..Params::default() };
+        drop(tokio::time::timeout(NODE_CHECK_TIMEOUT, client.query(&check, &params)).await);
+    }
+    Err(failure)
 }
 
 /// The metadata that the server sends with a backup.

@@ -8,12 +8,15 @@ use rq_client::{Client, Readiness};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},
+    terminal::warn,
 };
 use serde_json::json;
 
 use crate::{
     Context, cli,
-    cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _},
+    cluster::{
+        Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _, MemberStatus,
+    },
 };
 
 /// How long members may take to catch up unless `--timeout` says otherwise.
@@ -32,6 +35,10 @@ pub async fn run(context: &Context, args: &cli::Health) -> Result<(), Failure> {
                 Ok(client) => ask(&client, &params, limit).await,
                 Err(failure) => Readiness { is_ready: false, checks: vec![failure.message] },
             };
+            // The leader's status is requested below.
+            if !args.live && !member.is_leader() && readiness.is_ready {
+                member.ask(&client).await.iter().for_each(|state| warn_of_damage(member, state));
+            }
             (member.node.id.clone(), readiness)
         });
         join_all(asked).await
@@ -60,7 +67,7 @@ pub async fn run(context: &Context, args: &cli::Health) -> Result<(), Failure> {
 }
 
 /// Returns the leader's ID and the reason if it rejects or blocks writes. Readiness does not show this: it only covers
-/// reads.
+/// reads. Also warns if the leader's database is damaged.
 async fn refusal(context: &Context, client: &Client) -> Option<(String, String)> {
     let report_skipped = |reason: &String| {
         context.say(&format!("whether the leader accepts writes was not checked: {reason}"));
@@ -69,7 +76,15 @@ async fn refusal(context: &Context, client: &Client) -> Option<(String, String)>
         Cluster::list(client).await.inspect_err(|failure| report_skipped(&failure.message)).ok()?;
     let leader = cluster.leader()?;
     let state = leader.ask(client).await.inspect_err(report_skipped).ok()?;
+    warn_of_damage(leader, &state);
     Some((leader.node.id.clone(), state.refusal().or(state.blocked_reason())?.to_owned()))
+}
+
+/// A damaged node stays ready, because the requests that avoid the damaged pages still succeed.
+fn warn_of_damage(member: &Member, state: &MemberStatus) {
+    if let Some(damage) = state.damage() {
+        warn(&format!("node {}: {damage}", member.node.id));
+    }
 }
 
 /// Checks a member's readiness. An unreachable member is not ready.

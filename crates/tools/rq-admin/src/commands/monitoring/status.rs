@@ -280,9 +280,17 @@ fn archive_line(archive: &ArchiveState, has_responded: bool) -> String {
         "waiting for the store"
     };
     let state = behind.map_or(current.to_owned(), |since| format!("fell behind {}", age(since)));
-    let proved = archive
-        .proved
-        .map_or("not verified yet".to_owned(), |time| format!("verified {}", age(time)));
+    let mut proved = match (archive.proved, archive.proved_txid) {
+        (Some(time), Some(txid)) => format!("verified {} (restore point tx{txid})", age(time)),
+        (Some(time), None) => format!("verified {}", age(time)),
+        (None, _) => "not verified yet".to_owned(),
+    };
+    if let Some(time) = archive.checksums_verified {
+        proved.push_str(&format!(
+            ". The disk has no space for a restore test, so only checksums were compared {}",
+            age(time)
+        ));
+    }
     format!("\nArchive {}: {state}, {proved}\n", terminal::printable(&archive.url))
 }
 

@@ -284,13 +284,19 @@ async fn send_database(
     mark: Option<u64>,
 ) -> Result<(), Failure> {
     let name = source.name.clone();
+    if source.is_empty {
+        warn(&format!("{name} is an empty database: it has no tables"));
+    }
     let (client, upload) = (context.without_default_timeout(client), upload(context, source));
     let replaced = if boots {
-        client.boot_unless_changed(upload, mark).await
+        client.boot_with_warnings(upload, mark).await
     } else {
-        client.load_unless_changed(upload, mark).await.map(drop)
+        client.load_with_warnings(upload, mark).await.map(|(_, warnings)| warnings)
     };
-    replaced.map_err(|error| refusal(error, &name, Exit::Invalid))
+    for warning in replaced.map_err(|error| refusal(error, &name, Exit::Invalid))? {
+        warn(&format!("{name}: {warning}"));
+    }
+    Ok(())
 }
 
 /// Reports that a database which looked empty has received data from another client.

@@ -196,7 +196,10 @@ fn findings(status: &Status) -> Vec<String> {
     let test = status.proof.error.iter().map(|error| format!("the restore test failed: {error}"));
     let emptied =
         status.emptied.map(|_| "the archive was emptied, and starts from scratch".to_owned());
-    test.chain(emptied).chain(status.lost.clone()).collect()
+    let omitted = status.proof.checksums_only.iter().map(|test| {
+        format!("there was no restore test, and only checksums were compared: {}", test.reason)
+    });
+    test.chain(omitted).chain(emptied).chain(status.lost.clone()).collect()
 }
 
 /// The errors of a store vary with each attempt, so only another problem of the file itself counts as new.

@@ -290,14 +290,21 @@ fn backups(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
 fn archive(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
     let archives = || reports.0.iter().filter_map(|(_, state)| state.archive.as_ref());
     let Some(archive) = archives().next() else { return Vec::new() };
-    let advice = format!(
-        "set -archive-proof-interval below {}; to test it now: rqctl backup drill {}",
-        GoDuration::from(limit.max_age),
-        crate::command_line(&[&archive.url])
-    );
-    let tested = reports.latest("/archive/proof/time").and(reports.latest("/archive/proof/ended"));
+    let lacks_space = archives().any(|archive| archive.checksums_verified.is_some());
+    let remedy = if lacks_space {
+        "only its checksums are compared, so free disk space for a copy of the database on one node"
+            .to_owned()
+    } else {
+        format!("set -archive-proof-interval below {}", GoDuration::from(limit.max_age))
+    };
+    let url = crate::command_line(&[&archive.url]);
+    let advice = format!("{remedy}; to test it now: rqctl backup drill {url}");
+    let mut tested = reports.latest("/archive/proof/time");
+    if !lacks_space {
+        tested = tested.and(reports.latest("/archive/proof/ended"));
+    }
     let mut findings = vec![match tested {
-        None if limit.pending(reports) == Severity::Note => {
+        None if !lacks_space && limit.pending(reports) == Severity::Note => {
             let what = "the archive's first restore test is pending";
             about_backups(what, "check again later: it runs automatically", Severity::Note)
         }

@@ -1,0 +1,134 @@
+//! Uploads a file straight from the database, if the disk has no space to spool it.
+//!
+//! The read transaction then lasts as long as the upload, and the WAL grows with every write
+//! meanwhile. So the node closes the reader before the WAL can fill the disk, and a failed upload
+//! is not repeated from the same state: the recorder plans a new file after a delay.
+
+use std::{
+    io::{self, Write},
+    path::Path,
+    sync::atomic::Ordering,
+    time::{Duration, Instant},
+};
+
+use rq_blob::BlockingUpload;
+use rq_sqlite::TrackedSnapshot;
+
+use super::{
+    BACKOFF, ServiceState,
+    spool::{FilePlan, SpooledFile},
+    upload::Uploads,
+};
+use crate::Error;
+
+/// The initial and the maximum delay after a failed file. The delay doubles after each failure.
+const DELAYS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(300));
+
+const CANCELLED: &str = "the disk has no space for a temporary file, and an upload from the live database was \
+    cancelled, because the WAL grew too much or the database was replaced; free disk space, or pause large writes";
+
+/// When the next attempt at a large file may begin.
+#[derive(Default)]
+pub(super) struct RetrySchedule {
+    /// When the last attempt has failed, and the delay after it.
+    failure: Option<(Instant, Duration)>,
+}
+
+impl RetrySchedule {
+    pub(super) fn is_waiting(&self) -> bool {
+        self.failure.is_some_and(|(failed, delay)| failed.elapsed() < delay)
+    }
+
+    /// Records the outcome of an attempt that has taken `duration`.
+    pub(super) fn record(&mut self, error: Option<&Error>, duration: Duration) {
+        let former = self.failure.map_or(Duration::ZERO, |(_, delay)| delay);
+        self.failure = error.map(|error| {
+            // An unreachable store fails early, so asking it often costs little.
+            let longest = if matches!(error, Error::Store(_)) { BACKOFF.1 } else { DELAYS.1 };
+            (Instant::now(), (former * 2).max(duration).clamp(DELAYS.0, longest))
+        });
+    }
+}
+
+/// An upload that fails as soon as it must not continue.
+struct GuardedUpload<'a> {
+    upload: BlockingUpload,
+    shared: &'a ServiceState,
+    shares_disk: bool,
+}
+
+impl Write for GuardedUpload<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let ServiceState { database, is_stopped, .. } = self.shared;
+        if is_stopped.load(Ordering::Relaxed) || database.leadership().is_none() {
+            return Err(io::Error::other("this process no longer writes the archive"));
+        }
+        // The file may take half of the free space, and leaves the rest to the database.
+        if self.shares_disk && !database.has_space_for(self.upload.bytes() + bytes.len() as u64) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        self.upload.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.upload.flush()
+    }
+}
+
+impl FilePlan {
+    /// Writes the file into the store, reading the pages from `moment`, the state at its last txid.
+    /// The caller has limited the reader with `DatabaseWriter::limit_reader`.
+    pub(super) fn stream(
+        &self,
+        moment: &mut TrackedSnapshot,
+        shared: &ServiceState,
+        uploads: &Uploads,
+    ) -> Result<SpooledFile, Error> {
+        let (archive, header, mut file) = (&shared.archive, self.header(), self.file(shared, 0));
+        let name = file.name.clone();
+        let create = || {
+            let metadata = archive.time_metadata(header.time);
+            let Some(upload) = archive.store.begin_creating(&name, self.bytes(), metadata)? else {
+                return Ok(false);
+            };
+            let shares_disk = archive.shares_disk_with(&shared.settings.scratch);
+            let mut guarded = GuardedUpload { upload, shared, shares_disk };
+            let failed = |error: io::Error| match error.kind() {
+                io::ErrorKind::StorageFull => Error::Database(format!(
+                    "not enough free disk space in {archive} for {name}; add space, or move the archive to another disk"
+                )),
+                _ => Error::file(Path::new(&name))(error),
+            };
+            self.write(moment, shared, &mut guarded, failed)?;
+            file.bytes = guarded.upload.bytes();
+            Ok(guarded.upload.commit(header.time.into())?)
+        };
+        match uploads.create(&name, &header, create) {
+            Err(Error::Database(_)) if !moment.reader.handle().is_open() => {
+                return Err(Error::Database(CANCELLED.to_owned()));
+            }
+            created => created?,
+        }
+        uploads.count(&file);
+        Ok(SpooledFile { file, header, path: None })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_delay_doubles_until_an_attempt_succeeds() {
+        let (mut schedule, cancelled) = (RetrySchedule::default(), Error::Database(String::new()));
+        let mut delay_after = |error: Option<&Error>, seconds| {
+            schedule.record(error, Duration::from_secs(seconds));
+            schedule.failure.map(|(_, delay)| delay.as_secs())
+        };
+        let delays = [0, 0, 100, 0, 0].map(|seconds| delay_after(Some(&cancelled), seconds));
+        assert_eq!(delays, [1, 2, 100, 200, 300].map(Some));
+        let unreachable = Error::file(Path::new("store"))(io::ErrorKind::TimedOut.into());
+        assert_eq!(delay_after(Some(&unreachable), 0), Some(5));
+        assert_eq!(delay_after(None, 0), None);
+    }
+}

@@ -1,0 +1,455 @@
+//! A node whose own files are damaged reports that, keeps the damage out of its archive, and is
+//! recovered with the commands of the runbook that its messages name.
+
+use std::{
+    fs,
+    os::unix::fs::FileExt as _,
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
+
+use rq_tests::{Node, NodeBuilder, cluster::Cluster};
+use rusqlite::Connection;
+use serde_json::{Value, json};
+
+use crate::desk::{Desk, after};
+
+const TIMEOUT: Duration = Duration::from_secs(120);
+const PAGE_BYTES: usize = 4096;
+const ROWS: u64 = 400;
+
+/// Each row has its own text, which is stored once in the table and once in the index.
+const SEED: &str = "CREATE TABLE notes (text TEXT); CREATE TABLE log (n);
+    WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 400)
+    INSERT INTO notes SELECT printf('note %03d %.200c', i, 'x') FROM n;
+    CREATE INDEX by_text ON notes (text);
+    CREATE TABLE dropped (v); INSERT INTO dropped VALUES (printf('%.20000c', 'y') || 'dropped row');
+    DROP TABLE dropped";
+const SCAN_TABLE: &str = "SELECT sum(length(text)) FROM notes NOT INDEXED";
+const SCAN_INDEX: &str = "SELECT sum(length(text)) FROM notes INDEXED BY by_text";
+
+/// A single node in the directory `node1` of a desk.
+struct Scene {
+    node: Node,
+    desk: Desk,
+}
+
+impl Scene {
+    /// Boots the seed, whose pages are then in the database file rather than in the WAL.
+    fn new(flags: &str) -> Self {
+        let mut desk = Desk::new();
+        Connection::open(desk.path("seed.sqlite")).unwrap().execute_batch(SEED).unwrap();
+        let node = builder(&desk, flags).start();
+        desk.connect(&node);
+        desk.ok("rqctl boot seed.sqlite");
+        let scene = Self { node, desk };
+        if flags.contains("ARCHIVE") {
+            scene.write_archived();
+        }
+        scene
+    }
+
+    fn write_archived(&self) {
+        let response =
+            self.node.post("/db/execute?archived=2m", r#"["INSERT INTO log VALUES (1)"]"#);
+        assert_eq!(response.status, 200, "{}", self.node.log());
+    }
+
+    /// Starts another node in the same directory.
+    fn replace_node(&mut self, flags: &str) {
+        self.node = builder(&self.desk, flags).start();
+        self.desk.connect(&self.node);
+    }
+
+    /// The offset of the first (in the table) or the last (in the index) copy of a note.
+    fn find(&self, text: &str, in_index: bool) -> usize {
+        let seed = fs::read(self.desk.path("seed.sqlite")).unwrap();
+        let is_leaf = |offset: &usize| {
+            seed[offset / PAGE_BYTES * PAGE_BYTES] == if in_index { 0x0a } else { 0x0d }
+        };
+        let mut offsets = (0..seed.len()).filter(|at| seed[*at..].starts_with(text.as_bytes()));
+        offsets.find(is_leaf).unwrap()
+    }
+
+    /// Overwrites the leaf page that holds a note.
+    fn destroy_page(&self, in_index: bool) {
+        let page = self.find("note 200", in_index) / PAGE_BYTES;
+        overwrite(self.node.directory(), page * PAGE_BYTES, &[0xa5; PAGE_BYTES]);
+    }
+
+    /// Changes a value in a way that the integrity check cannot find.
+    fn change_value(&self) {
+        // The index would reveal a change in only one of the copies.
+        for in_index in [false, true] {
+            overwrite(self.node.directory(), self.find("note 200", in_index) + 20, b"?");
+        }
+    }
+
+    fn query(&self, sql: &str) -> String {
+        self.node.post("/db/query", json!([sql]).to_string()).text()
+    }
+
+    fn is_damaged(&self) -> bool {
+        self.node.get("/metrics").text().contains(r#"rq_impaired{kind="damaged"} 1"#)
+    }
+
+    fn archive(&self) -> Value {
+        self.node.get("/status?key=archive").json()
+    }
+
+    #[track_caller]
+    fn wait(&self, holds: impl Fn(&Self) -> bool) {
+        let began = Instant::now();
+        while !holds(self) {
+            assert!(began.elapsed() < TIMEOUT, "{}", self.node.log());
+            thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    /// Waits for the report, and returns the output of `status`.
+    #[track_caller]
+    fn wait_for_report(&self) -> String {
+        self.wait(Self::is_damaged);
+        self.desk.expect("rqctl status", 0, "node 1: the database is damaged")
+    }
+
+    /// Waits for the end of a restore test that has begun after this call.
+    #[track_caller]
+    fn wait_for_restore_test(&self) {
+        let now = Some(jiff::Timestamp::now());
+        let time = |time: &Value| time.as_str().map(|time| time.parse().unwrap());
+        self.wait(|scene| time(&scene.archive()["proof"]["time"]) > now);
+    }
+
+    /// Asserts that the newest restore point has all notes unchanged, and this many later writes.
+    #[track_caller]
+    fn assert_archive_is_intact(&self, writes: u64) {
+        self.desk.ok("rm -f restored.sqlite; rqctl restore run archive --to restored.sqlite");
+        let counts =
+            "SELECT count(*) FROM notes WHERE text NOT LIKE '%?%'; SELECT count(*) FROM log";
+        let counts = self.desk.ok(&format!("sqlite3 restored.sqlite \"{counts}\""));
+        assert_eq!(counts, format!("{ROWS}\n{writes}"));
+    }
+
+    #[track_caller]
+    fn assert_recovered(&self) {
+        assert_eq!(self.node.value("PRAGMA integrity_check"), "ok");
+        self.desk.expect("rqctl status", 0, "All is well");
+        assert!(!self.node.directory().join("raft/damage.json").exists());
+    }
+
+    /// Starts the stopped node, and returns the error with which it exits.
+    fn fail_to_start(&mut self) -> String {
+        self.node.launch_again();
+        assert!(!self.node.process().wait(TIMEOUT).success());
+        self.node.process().stderr().join("\n")
+    }
+
+    /// Follows the runbook's section about a node without a backup.
+    fn save_what_is_readable(&mut self, message: &str) {
+        let commands = runbook_commands(&self.desk, message, "Save what is readable");
+        for command in commands.iter().filter(|command| !command.starts_with("kill")) {
+            if command.starts_with("rqd") {
+                self.replace_node("");
+            } else {
+                self.desk.ok(command);
+            }
+        }
+        self.assert_recovered();
+    }
+}
+
+/// A node with these flags, in which `ARCHIVE` means the desk's archive.
+fn builder(desk: &Desk, flags: &str) -> NodeBuilder {
+    let flags = format!("-node-id 1 {flags}").replace("ARCHIVE", &desk.name("archive"));
+    Node::builder().directory(&desk.path("node1")).flags(flags.split_whitespace()).errors_expected()
+}
+
+fn overwrite(directory: &Path, offset: usize, bytes: &[u8]) {
+    let file = fs::File::options().write(true).open(directory.join("db.sqlite")).unwrap();
+    file.write_all_at(bytes, offset as u64).unwrap();
+}
+
+/// The commands in one section of the runbook that a message names.
+#[track_caller]
+fn runbook_commands(desk: &Desk, message: &str, heading: &str) -> Vec<String> {
+    let name = after(message, "rqctl runbook ");
+    let runbook = desk.ok(&format!("rqctl runbook {name}"));
+    let section = runbook.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    let commands = section.lines().filter_map(|line| line.trim_start().strip_prefix("$ "));
+    let commands: Vec<_> = commands.map(str::to_owned).collect();
+    assert!(!commands.is_empty(), "{section}");
+    commands
+}
+
+#[test]
+fn a_damaged_index_is_reported_across_a_restart_and_rebuilt() {
+    let mut scene = Scene::new("-check-interval 0");
+    scene.node.stop();
+    scene.destroy_page(true);
+    scene.node.restart();
+    assert!(scene.query(SCAN_INDEX).contains("malformed"));
+    scene.wait_for_report();
+    scene.desk.expect(&format!("rqsh -c '{SCAN_INDEX}' || true"), 0, "runbook damaged-file");
+
+    scene.node.restart();
+    assert!(scene.is_damaged(), "the report needs no new check");
+    assert_eq!(scene.node.get("/readyz").status, 200);
+    scene.desk.expect("rqctl health", 0, "warning: node 1: the database is damaged");
+    scene.desk.expect("rqctl doctor", 8, "the database is damaged");
+    scene.node.execute(r#"["INSERT INTO log VALUES (1)"]"#);
+
+    for command in runbook_commands(&scene.desk, &scene.wait_for_report(), "Rebuild the indexes") {
+        scene.desk.ok(&command);
+    }
+    scene.assert_recovered();
+    assert_eq!(scene.node.value("SELECT count(*) FROM notes INDEXED BY by_text"), ROWS);
+    assert_eq!(scene.node.value("SELECT count(*) FROM log"), 1);
+}
+
+#[test]
+fn a_table_that_is_damaged_while_the_node_is_stopped_is_restored_from_the_archive() {
+    let mut scene = Scene::new("-archive ARCHIVE -check-interval 0");
+    scene.node.kill();
+    scene.destroy_page(false);
+    scene.node.restart();
+    scene.write_archived();
+    assert!(scene.is_damaged(), "{}", scene.node.log());
+    scene.assert_archive_is_intact(2);
+
+    // After writes that were not archived, only the stored report identifies the page.
+    scene.node.execute(r#"["INSERT INTO log VALUES (1)"]"#);
+    scene.node.restart();
+    scene.write_archived();
+    assert!(scene.query(SCAN_TABLE).contains("malformed"));
+    for command in runbook_commands(&scene.desk, &scene.wait_for_report(), "Restore the archive") {
+        scene.desk.ok(&command);
+    }
+    scene.assert_recovered();
+    assert_eq!(scene.node.value("SELECT count(*) FROM log"), 4);
+    scene.write_archived();
+    scene.assert_archive_is_intact(5);
+}
+
+#[test]
+fn a_backup_meets_the_damage_and_the_readable_rows_are_saved() {
+    let mut scene = Scene::new("-check-interval 0");
+    scene.destroy_page(false);
+    scene.desk.expect("rqctl backup create copy.sqlite", 8, "runbook damaged-file");
+    let status = scene.wait_for_report();
+    scene.node.stop();
+    scene.save_what_is_readable(&status);
+    let saved = scene.node.value("SELECT count(*) FROM notes").as_u64().unwrap();
+    assert!((150..ROWS).contains(&saved), "{saved}");
+}
+
+#[test]
+fn a_damaged_first_page_is_restored_from_the_archive_or_from_the_wal() {
+    let mut scene = Scene::new("-archive ARCHIVE");
+    scene.node.stop();
+    overwrite(scene.node.directory(), 0, &[0; PAGE_BYTES]);
+    let error = scene.fail_to_start();
+    assert!(error.contains("its first page is damaged") && !error.contains("replaced"), "{error}");
+    scene.save_what_is_readable(&error);
+    assert_eq!(scene.node.value("SELECT count(*) FROM notes"), ROWS);
+
+    scene.node.stop();
+    scene.desk.ok("mv node1 saved");
+    scene.replace_node("-archive ARCHIVE -restore-from ARCHIVE");
+    scene.wait(|scene| scene.query("SELECT count(*) FROM log").contains("[[1]]"));
+}
+
+#[test]
+fn a_damaged_log_loses_no_row_of_the_database() {
+    let mut scene = Scene::new("");
+    for text in ["first entry", "second entry", "third entry"] {
+        scene.node.execute(&json!([["INSERT INTO log VALUES (?)", text]]).to_string());
+    }
+    scene.node.stop();
+    let files = fs::read_dir(scene.node.directory().join("raft")).unwrap();
+    let is_damaged = files.map(|file| file.unwrap().path()).any(|path| {
+        let mut content = fs::read(&path).unwrap_or_default();
+        let offset = content.windows(11).position(|bytes| bytes == b"first entry");
+        offset.inspect(|offset| content[*offset] ^= 1).is_some() && fs::write(path, content).is_ok()
+    });
+    assert!(is_damaged);
+    let error = scene.fail_to_start();
+    scene.save_what_is_readable(&error);
+    assert_eq!(scene.node.value("SELECT count(*) FROM log"), 3);
+}
+
+#[test]
+fn a_member_with_a_damaged_first_page_rejoins() {
+    let mut cluster = Cluster::builder(3).errors_expected().start();
+    cluster.node(0).execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
+    cluster.wait_settled();
+    let member = cluster.a_follower();
+    cluster.stop(member);
+    let directory = cluster.directory(member).to_owned();
+    overwrite(&directory, 0, &[0xa5; PAGE_BYTES]);
+    cluster.launch_again(member);
+    cluster.wait("the node names no runbook", || {
+        cluster.node(member).log().contains("rqctl runbook damaged-file").then_some(())
+    });
+    cluster.kill(member);
+    fs::remove_dir_all(directory).unwrap();
+    cluster.launch_again(member);
+    cluster.wait_all_ready();
+    cluster.assert_equal_images();
+}
+
+/// Each of the three ways to notice a changed page is the only one that is turned on.
+#[test]
+fn a_changed_value_is_found_and_stays_out_of_the_archive() {
+    for flags in [
+        "-check-interval 100ms -archive-proof-interval 0",
+        "-check-interval 0 -archive-proof-interval 0 -archive-levels 1s,1s,1s",
+        "-check-interval 0 -archive-proof-interval 1s",
+    ] {
+        let mut scene = Scene::new(&format!("-archive ARCHIVE -archive-interval 100ms {flags}"));
+        // The periodic check can only compare with what it has read before, so change the value
+        // until it has seen a change.
+        scene.change_value();
+        let mut writes = 1;
+        let began = Instant::now();
+        while !scene.is_damaged() {
+            assert!(began.elapsed() < TIMEOUT, "{flags}: {}", scene.node.log());
+            scene.write_archived();
+            writes += 1;
+            for in_index in [false, true] {
+                let offset = scene.find("note 200", in_index) + 21;
+                overwrite(
+                    scene.node.directory(),
+                    offset,
+                    &[b'a' + u8::try_from(writes % 20).unwrap()],
+                );
+            }
+            thread::sleep(Duration::from_millis(300));
+        }
+        assert!(scene.wait_for_report().contains("changed without a write"), "{flags}");
+        if flags.contains("100ms") {
+            scene.assert_archive_is_intact(writes);
+            continue;
+        }
+
+        // Neither a restart, a new snapshot nor a restore test takes the damage over.
+        let url = scene.desk.name("archive");
+        let flags = "-node-id 1 -archive-levels 1s,1s,1s -archive-proof-interval 1s -archive";
+        scene.node.stop();
+        scene.node.restart_with(&[&Vec::from_iter(flags.split(' '))[..], &[&url]].concat());
+        scene.write_archived();
+        scene.wait(|scene| scene.archive()["snapshots"].as_u64() > Some(0));
+        scene.wait_for_restore_test();
+        scene.assert_archive_is_intact(writes + 1);
+        assert_eq!(scene.node.value("PRAGMA integrity_check"), "ok");
+        let status = scene.wait_for_report();
+        assert!(status.contains("(restore point tx") && !status.contains("failing"), "{status}");
+    }
+}
+
+#[test]
+fn a_changed_value_is_reported_until_it_is_corrected_and_checked() {
+    let mut scene = Scene::new("-archive ARCHIVE");
+    scene.node.stop();
+    scene.change_value();
+    scene.node.restart();
+    scene.wait_for_report();
+    scene.desk.expect("rqctl diff archive || true", 0, "notes");
+    assert_eq!(scene.node.value("PRAGMA integrity_check"), "ok");
+    scene.node.execute(r#"["UPDATE notes SET text = replace(text, '?', 'x')"]"#);
+    assert_eq!(scene.node.value("PRAGMA integrity_check"), "ok");
+    scene.wait(|scene| !scene.is_damaged());
+    scene.assert_recovered();
+}
+
+#[test]
+fn a_passed_check_clears_the_report() {
+    let mut scene = Scene::new("-check-interval 0");
+    scene.destroy_page(false);
+    let response = scene.query("PRAGMA quick_check");
+    assert!(response.contains("malformed"), "{response}");
+    scene.wait_for_report();
+    scene.node.stop();
+    let seed = fs::read(scene.desk.path("seed.sqlite")).unwrap();
+    overwrite(scene.node.directory(), PAGE_BYTES, &seed[PAGE_BYTES..]);
+    scene.node.restart();
+    scene.wait(|scene| !scene.is_damaged());
+    scene.assert_recovered();
+}
+
+#[test]
+fn corruption_errors_of_sql_free_pages_and_other_programs_are_not_damage() {
+    let flags = "-archive ARCHIVE -check-interval 100ms -archive-proof-interval 1s";
+    let mut scene = Scene::new(&format!("{flags} -archive-levels 1s,1s,1s"));
+    let seed = fs::read(scene.desk.path("seed.sqlite")).unwrap();
+    let free_page =
+        seed.chunks(PAGE_BYTES).rposition(|page| page[100..200] == [b'y'; 100]).unwrap();
+    let change_free_page = |scene: &Scene, byte| {
+        overwrite(scene.node.directory(), free_page * PAGE_BYTES + 3000, &[byte; 100]);
+    };
+    change_free_page(&scene, 1);
+    let snapshots = scene.archive()["snapshots"].as_u64();
+    scene.wait(|scene| {
+        scene.write_archived();
+        scene.archive()["snapshots"].as_u64() > snapshots.map(|count| count + 1)
+    });
+    scene.node.stop();
+    change_free_page(&scene, 2);
+    scene.node.restart();
+    scene.write_archived();
+
+    scene.node.stop();
+    scene
+        .desk
+        .ok("sqlite3 node1/db.sqlite \"UPDATE notes SET text = upper(text) WHERE rowid = 7\"");
+    scene.node.restart();
+    scene.write_archived();
+    scene.desk.ok("rqctl restore run archive --to restored.sqlite");
+    scene.desk.expect(
+        "sqlite3 restored.sqlite 'SELECT text FROM notes WHERE rowid = 7'",
+        0,
+        "NOTE",
+    );
+
+    scene.node.execute(
+        r#"["CREATE VIRTUAL TABLE search USING fts5(text, content=notes)",
+            "INSERT INTO search (rowid, text) VALUES (9999, 'missing')"]"#,
+    );
+    assert!(scene.query("SELECT text FROM search('missing')").contains("\"error\""));
+    scene.wait(|scene| scene.node.log().contains("has passed an integrity check"));
+    scene.wait_for_restore_test();
+    assert!(!scene.node.log().contains("damaged"), "{}", scene.node.log());
+    scene.assert_recovered();
+}
+
+#[test]
+fn boot_load_and_restore_warn_like_verify() {
+    let (mut desk, node) = (Desk::new(), Node::builder().flags(["-node-id", "1"]).start());
+    desk.connect(&node);
+    // The index is built in another order than its definition says afterwards.
+    let mismatch = "CREATE TABLE users (name TEXT); CREATE INDEX \"by näme%\" ON users (name);
+        INSERT INTO users VALUES ('ada'), ('Bob'), ('cy'), ('Dan'); PRAGMA writable_schema = ON;
+        UPDATE sqlite_schema SET sql = replace(sql, '(name)', '(name COLLATE NOCASE)')";
+    for (name, page_size) in [("old.db", 4096), ("converted.db", 1024)] {
+        let script = format!("PRAGMA page_size = {page_size}; {mismatch}");
+        Connection::open(desk.path(name)).unwrap().execute_batch(&script).unwrap();
+    }
+    let verified = desk.ok("rqctl backup verify old.db; gzip -k old.db");
+    let warning = after(&verified, "warning: old.db: ");
+    assert!(warning.contains("REINDEX") && warning.ends_with("by näme%"), "{warning}");
+    for command in [
+        "rqctl boot old.db",
+        "rqctl load old.db.gz --confirm 1",
+        "rqctl restore run converted.db --confirm 1",
+        "rqctl boot - --confirm 1 < old.db",
+    ] {
+        desk.expect(command, 0, warning);
+    }
+    node.execute(r#"["REINDEX"]"#);
+    assert_eq!(node.value("SELECT name FROM users WHERE name = 'ADA' COLLATE NOCASE"), "ada");
+    let output = desk.ok("rqctl backup create new.db; rqctl boot new.db --confirm 1");
+    assert!(!output.contains("warning"), "{output}");
+    desk.ok("sqlite3 empty.db VACUUM");
+    desk.expect("rqctl boot empty.db --confirm 1", 0, "warning: empty.db is an empty database");
+}
