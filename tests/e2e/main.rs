@@ -24,6 +24,9 @@ mod large_loads;
 /// Every state of a source file, at every command that reads one.
 mod sources;
 
+/// Returning free pages to the file system.
+mod shrink;
+
 /// A directory in which a test types commands.
 mod desk;
 

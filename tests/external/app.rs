@@ -63,6 +63,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(sqlite_files::a_transaction_over_attached_databases_is_never_torn, libraries::need),
         suite!(differential::random_programs_see_a_plain_directory, need_fuse),
         suite!(space::a_backup_takes_no_space_from_applications, need_fuse),
+        suite!(space::a_shrink_returns_the_space_of_removed_files, need_fuse),
         suite!(space::many_databases_on_full_nodes_do_not_block_deletions, need_fuse),
         suite!(space::a_restore_explains_an_archive_that_is_not_mounted, need_fuse),
         suite!(runbooks::an_upgrade_is_undone_and_an_outage_repaired, need_fuse),

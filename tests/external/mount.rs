@@ -55,6 +55,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(files::checkpoints_complete_the_file_without_rejected_commits),
         suite!(files::truncating_the_wal_fails_no_transaction),
         suite!(files::a_load_or_vacuum_reaches_open_connections),
+        suite!(files::a_shrink_reaches_open_connections),
         suite!(files::backups_and_the_archive_have_the_commits),
         suite!(failures::a_failover_is_a_pause),
         suite!(failures::a_stop_hides_no_commit_and_resembles_no_corruption),

@@ -3,6 +3,7 @@
 //!
 //! `cargo xtask soak cluster nemesis` runs it for longer, by setting `RQ_SEED` and `RQ_CLUSTER_SECONDS`.
 
+mod shrinking;
 mod transactions;
 
 use std::{
@@ -54,6 +55,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite("nemesis::increments_through_followers_under_loss", increments),
         suite("nemesis::failures_under_steady_latency", steady_latency),
         suite("nemesis::strictly_serializable_transactions", transactions::strictly_serializable),
+        suite("nemesis::shrinking", shrinking::keeps_rows_and_replicas),
         suite("nemesis::everything_linearizable", || everything("linearizable", seed())),
         // Use a different order of faults than the previous test.
         suite("nemesis::everything_strong", || everything("strong", seed() + 1)),

@@ -119,6 +119,9 @@ pub(crate) struct BenchArguments {
     /// The size of the database for `data`, `pauses`, `mount`, `app`, `archive` and `maintenance`.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) megabytes: u64,
+    /// For `maintenance`, measures only `rqctl shrink`, which gets 2 and 20 times --megabytes.
+    #[arg(long)]
+    pub(crate) only_shrink: bool,
     /// For `writes` and `transactions`, puts the results into man/performance.md.
     #[arg(long)]
     pub(crate) update_page: bool,
@@ -231,7 +234,7 @@ pub(crate) enum Benchmark {
     Encryption,
     /// The cost of recording writes, and the time to find and to undo one.
     History,
-    /// Reads and writes beside an index build, an update of all rows, `rqctl batch` and a cancel; compares with Postgres.
+    /// Reads and writes beside an index build, an update of all rows, `rqctl batch`, a cancel and `rqctl shrink`; compares with Postgres and VACUUM.
     Maintenance,
     /// Comparing two databases, beside `sqldiff`.
     Diff,

@@ -42,6 +42,25 @@ pub(super) fn a_backup_takes_no_space_from_applications() {
     assert!(refusal.contains("MB are needed beside the node's reserve"), "{refusal}");
 }
 
+pub(super) fn a_shrink_returns_the_space_of_removed_files() {
+    let disk = Disk::mount().unwrap();
+    let (node, host) = start(&disk);
+    let place = host.path("");
+    sh(&place, "head -c 3000000 /dev/urandom > kept; cp kept mnt/kept; sync mnt/kept mnt/large");
+    sh(&place, "rm mnt/large; sync mnt");
+    let client = format!("{} --host {}", binaries::rqctl().display(), node.http_addr());
+    let file = node.directory().join("db.sqlite");
+    // The nodes remove the contents of a file in the background.
+    wait_until("the space is returned", || {
+        let output = sh(&place, &format!("echo more >> mnt/small; {client} shrink --yes 2>&1"));
+        output.contains("has shrunk") && fs::metadata(&file).unwrap().len() < 5_000_000
+    });
+    sh(
+        &place,
+        &format!("sync mnt/small; {client} app export files --to exported; cmp kept exported/kept"),
+    );
+}
+
 pub(super) fn many_databases_on_full_nodes_do_not_block_deletions() {
     let disk = Disk::mount().unwrap();
     let (_node, host) = start(&disk);

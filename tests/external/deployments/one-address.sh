@@ -59,6 +59,7 @@ write_rows() {
   rqctl load rows.csv --table notes
   rqsh -c 'DELETE FROM notes' -c '.undo --yes' -c '.writes notes'
   rqctl batch 'UPDATE notes SET text = trim(text)' --yes
+  rqctl shrink --yes
   rqsh -c "UPDATE notes SET text = 'wrong'"
   rqctl undo "$(rqctl history --limit 1 -o name)" --yes
   has_notes 'first\+imported'

@@ -237,6 +237,36 @@ pub(super) fn a_load_or_vacuum_reaches_open_connections() {
     wait_until("the file shrinks", || mount.database().metadata().unwrap().len() == 3 * 4096);
 }
 
+pub(super) fn a_shrink_reaches_open_connections() {
+    let node = Node::start();
+    let mount = Mount::start(&hosts(&node), &[]);
+    let [writer, snapshot] = [(); 2].map(|()| connect(&mount.database()));
+    let setup = format!(
+        "CREATE TABLE t (x); {FILL}; {FILL}; {FILL}; {FILL}; CREATE TABLE late (n); \
+         DELETE FROM t WHERE rowid <= 1500"
+    );
+    writer.execute_batch(&setup).unwrap();
+    let (pages, bytes) = (number(&writer, "PRAGMA page_count"), "SELECT sum(length(x)) FROM t");
+    snapshot.execute_batch("BEGIN").unwrap();
+    assert_eq!(number(&snapshot, "SELECT count(*) FROM late"), 0);
+    let (hosts, mut commits) = (hosts(&node), 0);
+    std::thread::scope(|scope| {
+        let job = scope.spawn(|| rqctl(&hosts, &["shrink", "--yes", "--max-pages=4"]).unwrap());
+        while !job.is_finished() {
+            writer.execute_batch("INSERT INTO late VALUES (1)").unwrap();
+            commits += 1;
+        }
+    });
+    // The snapshot still reads the pages at their old places.
+    assert_eq!(number(&snapshot, bytes), 500 * 900);
+    snapshot.execute_batch("COMMIT").unwrap();
+    assert_eq!(number(&snapshot, "SELECT count(*) FROM late"), commits);
+    assert_eq!(shell(&mount.database(), "PRAGMA integrity_check").unwrap().trim(), "ok");
+    assert_eq!(node.value("PRAGMA integrity_check"), "ok");
+    let limit = u64::try_from(pages * 4096 / 3).unwrap();
+    wait_until("the file shrinks", || mount.database().metadata().unwrap().len() < limit);
+}
+
 pub(super) fn backups_and_the_archive_have_the_commits() {
     let directory = tempfile::tempdir().unwrap();
     let [archive, backup, restored] = ["archive", "backup.sqlite", "restored.sqlite"]

@@ -15,7 +15,7 @@ const GLOBAL_OPTIONS: &str = "Global options (--host, --output, --yes and more):
 const TASKS: [(&str, &[&str]); 10] = [
     ("Set up a cluster", &["demo", "init", "user", "tls"]),
     ("Check a cluster", &["status", "top", "query", "health", "doctor", "bench", "diag"]),
-    ("Manage a cluster", &["node", "leader", "transaction", "snapshot", "recover"]),
+    ("Manage a cluster", &["node", "leader", "transaction", "snapshot", "shrink", "recover"]),
     ("Prevent, find and undo a mistake", &["rehearse", "history", "diff", "undo"]),
     ("Back up", &["backup", "archive", "store"]),
     ("Restore, load and change data", &["restore", "boot", "load", "batch"]),

@@ -15,7 +15,7 @@ use clap::{
 };
 use rq_admin::cli::{
     Archive, Backup, Batch, Boot, Diff, Doctor, GlobalOptions, Health, History, Leader, Load, Node,
-    Query, Rehearse, Restore, Snapshot, Status, Store, Transaction, Undo,
+    Query, Rehearse, Restore, Shrink, Snapshot, Status, Store, Transaction, Undo,
 };
 use rq_app::cli::{App, Mount};
 use rq_terminal::{level::ReadLevel, terminal::colours};
@@ -108,6 +108,11 @@ pub enum Command {
     ///
     /// The job is not atomic. It prints the commands that continue and undo it. See: rqctl manual large-tables
     Batch(Batch),
+    /// Return the free pages of the database to the file system, while other writes continue
+    ///
+    /// Moves the pages at the end of the file into free pages, in short writes, and truncates the file on every
+    /// node. No row changes, and almost no free space is needed. See: rqctl manual large-tables
+    Shrink(Shrink),
     /// List recent writes: who changed which rows, when, and with which statement
     History(History),
     /// Revert wrong writes or a bad migration, and keep all later writes

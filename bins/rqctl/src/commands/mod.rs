@@ -29,7 +29,7 @@ use rq_admin::{
         members::{leader, node},
         monitoring::{diag, doctor, health, status, tls},
         restore::{plan, replace},
-        rows,
+        rows, shrink,
     },
 };
 use rq_terminal::{failure::Failure, terminal};
@@ -68,6 +68,7 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
             snapshot::reap(context, node.as_deref()).await
         }
         Command::Transaction(command) => transaction::run(context, &command).await,
+        Command::Shrink(args) => shrink::run(context, &args).await,
         Command::Batch(args) => batch::run(context, &args).await,
         Command::History(args) => history::run(context, &args).await,
         Command::Undo(args) => {

@@ -6,7 +6,8 @@ use super::table::{ArgumentKind, COMMANDS, Command};
 use crate::similar::nearest;
 
 /// The commands that change the database.
-pub(crate) const DATA_COMMANDS: [&str; 6] = ["undo", "batch", "import", "restore", "load", "boot"];
+pub(crate) const DATA_COMMANDS: [&str; 7] =
+    ["undo", "batch", "shrink", "import", "restore", "load", "boot"];
 
 /// The commands that change the cluster.
 pub(crate) const CLUSTER_COMMANDS: [&str; 4] = ["remove", "stepdown", "snapshot", "reap"];

@@ -146,6 +146,7 @@ commands! {
     Ready "ready" ("") ArgumentKind::Nothing, "Check whether the cluster is ready";
     Stepdown "stepdown" ("[NODE]") ArgumentKind::Node, "Transfer leadership";
     Remove "remove" ("NODE") ArgumentKind::Node, "Remove a node from the cluster permanently";
+    Shrink "shrink" ("[--dry-run] [--for TIME] ...") ArgumentKind::Nothing, "Return the free pages of the database to the file system; .shrink --help lists all flags", abbreviable: false;
     Snapshot "snapshot" ("[--node NODE | ENTRIES]") ArgumentKind::Nothing, "Take a snapshot and truncate the Raft log, keeping ENTRIES entries if given";
     Reap "reap" ("") ArgumentKind::Nothing, "Remove old snapshots";
     Expvar "expvar" ("[KEY]") ArgumentKind::Nothing, "Show the counters of a node";

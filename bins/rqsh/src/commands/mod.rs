@@ -16,6 +16,7 @@ mod run;
 mod schema;
 mod settings;
 mod shapes;
+mod shrink;
 mod watch;
 mod writes;
 
@@ -79,6 +80,7 @@ fn handler(id: CommandId) -> Handler {
         CommandId::Tx => run::tx,
         CommandId::Edit => edit::edit,
         CommandId::Batch => batch::batch,
+        CommandId::Shrink => shrink::shrink,
         CommandId::Watch => watch::watch,
         CommandId::Query => queries::query,
         CommandId::Diff => compare::diff,

@@ -27,6 +27,7 @@ pub mod membership;
 pub mod metrics;
 pub mod nodes;
 pub mod ready;
+pub mod shrink;
 pub mod status;
 
 pub mod abort_notice;

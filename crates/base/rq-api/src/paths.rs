@@ -28,6 +28,8 @@ pub const HISTORY: &str = "/db/history";
 pub const HISTORY_FORGET: &str = "/db/history/forget";
 /// Reverts recorded writes.
 pub const UNDO: &str = "/db/undo";
+/// Returns free pages to the file system, one step per request.
+pub const SHRINK: &str = "/db/shrink";
 /// Shows what would be executed for a statement.
 pub const SQL: &str = "/db/sql";
 /// Starts a single node from a SQLite file.

@@ -262,6 +262,11 @@ impl WalSize {
         fs::metadata(&self.gauge.0.database.path).map_or(0, |file| file.len())
     }
 
+    /// The page size of the database that is currently open.
+    pub fn page_bytes(&self) -> u64 {
+        self.frame_bytes().saturating_sub(FRAME_HEADER)
+    }
+
     /// Whether the WAL or its database seems to be removed. Also true for a moment while the node itself replaces the
     /// database, so confirm it with `Writer::rescue`.
     pub fn seems_lost(&self) -> bool {

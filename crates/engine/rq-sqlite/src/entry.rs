@@ -14,6 +14,7 @@ use rusqlite::ffi;
 use crate::{
     ids::{IdFloor, IdRange},
     page_commit::PageCommit,
+    shrink_step::ShrinkStep,
 };
 
 /// The [`Details::code`] of a statement whose request was undone because of the size of its results.
@@ -266,6 +267,8 @@ pub enum Maintenance {
         /// The argument of REINDEX as typed, possibly schema-qualified.
         target: Option<String>,
     },
+    /// Moves pages, and truncates the file; changes no row. Needs rules 10.
+    Shrink(ShrinkStep),
 }
 
 /// The results of an applied entry.

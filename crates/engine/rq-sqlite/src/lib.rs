@@ -46,6 +46,11 @@
 //! A transaction on a mount arrives as pages ([`PageCommit`]), which the leader checks and every node writes through the
 //! pager (`apply/pages.rs`). [`PageHistory`] tells mounts which pages to fetch.
 //!
+//! # Shrinking
+//!
+//! A [`Shrinker`] on the leader finds the pages at the end of the file. Each [`ShrinkStep`] is an entry that moves some
+//! of them into free pages, and truncates the file (`shrink`).
+//!
 //! # Equal entries, equal pages
 //!
 //! Statements are replicated, not pages. So whatever a statement can see on the writer must be the same on all nodes:
@@ -80,6 +85,7 @@
 //! - `copy` works on files that are not in use; `pages` tracks changed pages and their checksums.
 //! - `database` opens the file and replaces it.
 //! - `apply` applies entries; `checkpoint` checkpoints the WAL; `read` reads rows and pages.
+//! - `shrink` plans and checks the moves of pages.
 //! - `file` manages the engine's metadata in and next to the database file.
 //! - `connection`, `statement`, `functions`, `library` and `vfs` set SQLite up for the writer and the readers.
 
@@ -113,6 +119,8 @@ mod prng;
 mod read;
 mod rules;
 mod schema_memory;
+mod shrink;
+mod shrink_step;
 mod statement;
 #[cfg(test)]
 mod testing;
@@ -198,6 +206,11 @@ pub use rules::{
     EXTENSIONS, NEWEST_RULES, OLDEST_RULES, RULES_5, RULES_6, RULES_8, RULES_9, RULES_10, SESSIONS,
     UNDO, statement_rules,
 };
+pub use shrink::job::{ShrinkAction, ShrinkError, ShrinkEstimate, Shrinker};
+#[cfg(feature = "testing")]
+pub use shrink::omission::ShrinkRule;
+pub use shrink::pages::ShrinkRefusal;
+pub use shrink_step::{PathLink, ShrinkStep};
 pub use statement::pragma::{ends_with_request, is_true};
 pub use transcript::{RecordedStep, Transcript};
 pub use vfs::write_back::PacedFile;

@@ -41,9 +41,39 @@ int rq_write_page(sqlite3 *db, unsigned int number, const unsigned char *data){
   return rc;
 }
 
-/* Sets the size that the commit gives the database, and forgets the schema. The next transaction reads the auto-vacuum
-** mode from the header again. */
-int rq_finish_pages(sqlite3 *db, unsigned int count){
+/* Finds the page numbers in a b-tree page with SQLite's own parser. For each, `found` gets its offset times two, plus
+** one if it leads to an overflow page. `found` has space for half as many numbers as the page has bytes. */
+int rq_page_pointers(sqlite3 *db, unsigned int number, unsigned int *found, unsigned int *count){
+  Btree *tree = db->aDb[0].pBt;
+  MemPage *page = 0;
+  unsigned int last = tree->pBt->usableSize - 4;
+  int i;
+  int rc = tree->inTrans==TRANS_WRITE ? getAndInitPage(tree->pBt, number, &page, 0) : SQLITE_MISUSE;
+  *count = 0;
+  if( rc!=SQLITE_OK ) return rc;
+  if( !page->leaf ) found[(*count)++] = 2*(page->hdrOffset + 8);
+  for(i=0; i<page->nCell && rc==SQLITE_OK; i++){
+    u8 *cell = findCell(page, i);
+    unsigned int offset = (unsigned int)(cell - page->aData);
+    CellInfo info;
+    if( offset>last ){
+      rc = SQLITE_CORRUPT;
+      break;
+    }
+    if( !page->leaf ) found[(*count)++] = 2*offset;
+    page->xParseCell(page, cell, &info);
+    if( info.nLocal<info.nPayload ){
+      offset += info.nSize - 4;
+      if( offset>last ) rc = SQLITE_CORRUPT;
+      found[(*count)++] = 2*offset + 1;
+    }
+  }
+  releasePage(page);
+  return rc;
+}
+
+/* Sets the size that the commit gives the database. */
+int rq_set_page_count(sqlite3 *db, unsigned int count){
   Btree *tree = db->aDb[0].pBt;
   BtShared *shared = tree->pBt;
   int rc = tree->inTrans==TRANS_WRITE ? sqlite3PagerWrite(shared->pPage1->pDbPage) : SQLITE_MISUSE;
@@ -51,7 +81,15 @@ int rq_finish_pages(sqlite3 *db, unsigned int count){
   put4byte(&shared->pPage1->aData[28], count);
   shared->nPage = count;
   shared->bDoTruncate = 1;
-  shared->autoVacuum = 0;
+  return SQLITE_OK;
+}
+
+/* Like rq_set_page_count, and forgets the schema. The next transaction reads the auto-vacuum mode from the header
+** again. */
+int rq_finish_pages(sqlite3 *db, unsigned int count){
+  int rc = rq_set_page_count(db, count);
+  if( rc!=SQLITE_OK ) return rc;
+  db->aDb[0].pBt->pBt->autoVacuum = 0;
   sqlite3ResetAllSchemasOfConnection(db);
   return SQLITE_OK;
 }

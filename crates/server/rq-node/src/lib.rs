@@ -101,6 +101,7 @@ pub use control::cluster::recovery::{RecoveryBase, recovery_bases};
 pub use replication::raft::latency::Latency;
 pub use replication::rpc::forward::Route;
 pub use replication::rpc::relay::{RelayStep, RelayedChunk, RelayedRequest};
+pub use replication::rpc::shrink::{ShrinkCall, ShrinkPhase, ShrinkProgress};
 pub use rq_compression::Compression;
 pub use rq_mount_protocol::{ApplicationState, ApplicationStatus, MissingWrites};
 pub use rq_sqlite::{

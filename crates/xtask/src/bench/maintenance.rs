@@ -31,19 +31,19 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// How long any statement may take.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(600);
 
-const TABLES: &str = "CREATE TABLE events (id INTEGER PRIMARY KEY, kind INTEGER, seen INTEGER, note TEXT); \
+pub(super) const TABLES: &str = "CREATE TABLE events (id INTEGER PRIMARY KEY, kind INTEGER, seen INTEGER, note TEXT); \
                       CREATE TABLE small (x INTEGER); INSERT INTO small VALUES (0)";
-const READ: &str = "SELECT x FROM small";
-const WRITE: &str = "UPDATE small SET x = x + 1";
+pub(super) const READ: &str = "SELECT x FROM small";
+pub(super) const WRITE: &str = "UPDATE small SET x = x + 1";
 const CREATE_INDEX: &str = "CREATE INDEX by_kind ON events (kind)";
 const DROP_INDEX: &str = "DROP INDEX by_kind";
 const UPDATE: &str = "UPDATE events SET seen = seen + 1";
 
 /// Sends one request of the application, and returns whether it has succeeded.
-type Client = Box<dyn FnMut() -> bool + Send>;
+pub(super) type Client = Box<dyn FnMut() -> bool + Send>;
 
 /// What the application has noticed during one operation.
-struct Observation {
+pub(super) struct Observation {
     seconds: f64,
     /// The latencies of the reads and of the writes, in milliseconds.
     latencies: [Samples; 2],
@@ -144,7 +144,7 @@ fn compare_with_peer(bench: &Bench, cluster: &Cluster) -> Result<(), Failure> {
     Ok(())
 }
 
-fn execute(node: &Node, sql: &str) -> Result<(), Failure> {
+pub(super) fn execute(node: &Node, sql: &str) -> Result<(), Failure> {
     let mut connection = node.connect();
     let request = Request::post("/db/execute", json!([sql]).to_string());
     let response =
@@ -186,7 +186,7 @@ fn measure_cancel(leader: &Node) -> Result<f64, Failure> {
     })
 }
 
-fn rq_client(node: &Node, sql: &str) -> Client {
+pub(super) fn rq_client(node: &Node, sql: &str) -> Client {
     let body =
         json!({ "requests": [{ "type": "execute", "stmt": { "sql": sql } }, { "type": "close" }] });
     let (mut connection, request) =
@@ -212,7 +212,7 @@ fn psql(postgres: &Postgres, sql: &'static str) -> Result<Client, Failure> {
 }
 
 /// Runs `work` while the application's reader and writer send requests.
-fn observe(
+pub(super) fn observe(
     mut application: [Client; 2],
     work: impl FnOnce() -> Result<(), Failure>,
 ) -> Result<Observation, Failure> {
@@ -244,7 +244,7 @@ fn observe(
 }
 
 /// Prints the median of each figure over the rounds, and the sum of the errors.
-fn print_table(rows: &[(&str, Vec<Observation>)]) {
+pub(super) fn print_table(rows: &[(&str, Vec<Observation>)]) {
     let mut table =
         Table::new(&["work", "time", "read p99", "longest", "write p99", "longest", "errors"]);
     for (name, rounds) in rows.iter().filter(|(_, rounds)| !rounds.is_empty()) {

@@ -30,6 +30,7 @@ mod programs;
 mod requests;
 mod restarts;
 mod shell;
+mod shrinking;
 mod slow_link;
 mod steady;
 mod table;
@@ -152,7 +153,12 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         Benchmark::Watcher => watcher::measure(&bench, arguments.quick)?,
         Benchmark::Encryption => encryption::measure(&bench, arguments.megabytes)?,
         Benchmark::History => history::measure(&bench, arguments.quick)?,
-        Benchmark::Maintenance => maintenance::measure(&bench, arguments.megabytes)?,
+        Benchmark::Maintenance => {
+            if !arguments.only_shrink {
+                maintenance::measure(&bench, arguments.megabytes)?;
+            }
+            shrinking::measure(&bench, arguments.megabytes)?;
+        }
         Benchmark::Diff => diff::measure(&bench, arguments.megabytes)?,
         Benchmark::Requests => requests::measure(&bench, arguments.minutes)?,
         Benchmark::Shell => shell::measure(&mut bench, arguments)?,

@@ -70,6 +70,7 @@ impl Writer {
                 wants_results,
             ),
             Maintenance::Optimize => self.apply_optimize(entry, wants_results),
+            Maintenance::Shrink(step) => self.apply_shrink(entry, step),
         }
     }
 

@@ -23,6 +23,7 @@ pub(crate) mod replay;
 pub(crate) mod rescue;
 pub(crate) mod rows;
 pub(crate) mod session;
+mod shrink;
 mod space;
 pub(crate) mod statements;
 mod step_mode;

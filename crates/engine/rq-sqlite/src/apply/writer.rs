@@ -33,8 +33,8 @@ use crate::{
     connection::VfsConnection,
     entry::MountState,
     entry::{
-        Applied, ChangeListener, Entry, EntryId, EntryRequest, EntryTransaction, Operation,
-        RequestOutcome,
+        Applied, ChangeListener, Entry, EntryId, EntryRequest, EntryTransaction, Maintenance,
+        Operation, RequestOutcome,
     },
     entry_context::EntryContext,
     error::{LocalError, LocalKind, SqliteError, local_error},
@@ -376,6 +376,8 @@ impl Writer {
     fn record_writes(&mut self, entry: &Entry<'_>) {
         match entry.operation {
             Operation::Blank | Operation::Membership(_) | Operation::Mounts(_) => return,
+            // A step changes no row. If it has moved roots, it has recorded a change of the schema.
+            Operation::Maintenance(Maintenance::Shrink(_)) => {}
             Operation::Batch(_) | Operation::Transaction(_) | Operation::Group(_) => {
                 self.session.ids.get_mut().commit_requests();
             }

@@ -26,6 +26,18 @@ impl PageSet {
         self.0.iter_mut().zip(&other.0).for_each(|(own, other)| *own |= other);
     }
 
+    /// Removes a page.
+    pub fn remove(&mut self, page: u32) {
+        if let Some(word) = self.0.get_mut(page as usize / 64) {
+            *word &= !(1 << (page % 64));
+        }
+    }
+
+    /// Removes all pages of another set.
+    pub fn subtract(&mut self, other: &Self) {
+        self.0.iter_mut().zip(&other.0).for_each(|(own, other)| *own &= !other);
+    }
+
     /// The pages, ascending.
     pub fn iter(&self) -> impl Iterator<Item = u32> {
         let words = self.0.iter().zip(0_u32..).filter(|(word, _)| **word != 0);

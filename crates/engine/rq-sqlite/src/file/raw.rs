@@ -16,6 +16,13 @@ unsafe extern "C" {
     fn rq_page_size(database: *mut ffi::sqlite3) -> u32;
     fn rq_read_page(database: *mut ffi::sqlite3, number: u32, data: *mut u8) -> c_int;
     fn rq_write_page(database: *mut ffi::sqlite3, number: u32, data: *const u8) -> c_int;
+    fn rq_page_pointers(
+        database: *mut ffi::sqlite3,
+        number: u32,
+        found: *mut u32,
+        count: *mut u32,
+    ) -> c_int;
+    fn rq_set_page_count(database: *mut ffi::sqlite3, count: u32) -> c_int;
     fn rq_finish_pages(database: *mut ffi::sqlite3, count: u32) -> c_int;
     fn rq_begin_pages(database: *mut ffi::sqlite3) -> c_int;
     fn rq_end_pages(database: *mut ffi::sqlite3, commit: c_int) -> c_int;
@@ -27,6 +34,15 @@ unsafe extern "C" {
 pub(crate) struct RawPages<'a> {
     database: *mut ffi::sqlite3,
     connection: PhantomData<&'a Connection>,
+}
+
+/// Where a page holds the number of another page.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PagePointer {
+    /// The offset of the four bytes.
+    pub(crate) offset: usize,
+    /// Whether the other page is an overflow page.
+    pub(crate) is_overflow: bool,
 }
 
 impl<'a> RawPages<'a> {
@@ -63,6 +79,24 @@ impl<'a> RawPages<'a> {
         }
         // SAFETY: the connection is alive, and the data has the size of a page.
         check(unsafe { rq_write_page(self.database, number, data.as_ptr()) })
+    }
+
+    /// The pointers in a page of a b-tree, as SQLite itself finds them.
+    pub(crate) fn pointers(self, number: u32) -> Result<Vec<PagePointer>, SqliteError> {
+        let (mut found, mut count) = (vec![0; self.page_size() as usize / 2], 0);
+        let (buffer, length) = (found.as_mut_ptr(), &raw mut count);
+        // SAFETY: the connection is alive. SQLite accepts one cell for six bytes of a page, and a cell
+        // has at most two pointers, so the buffer suffices.
+        check(unsafe { rq_page_pointers(self.database, number, buffer, length) })?;
+        let decode =
+            |code: &u32| PagePointer { offset: *code as usize / 2, is_overflow: code % 2 == 1 };
+        Ok(found[..count as usize].iter().map(decode).collect())
+    }
+
+    /// Like [`Self::finish`], after writes that have not changed the schema.
+    pub(crate) fn set_count(self, page_count: u32) -> Result<(), SqliteError> {
+        // SAFETY: the connection is alive, and runs no statement.
+        check(unsafe { rq_set_page_count(self.database, page_count) })
     }
 
     /// Sets the number of pages, and makes the connection forget its schema. Call this after the last write.

@@ -1,6 +1,6 @@
 //! Test harness: builds entries, and engines to apply them to.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, path::Path, sync::Arc, time::Duration};
 
 use rq_history::{Chunk, Write, undo::UndoEntry};
 use rq_sql::{Column, End, Outcome, ResultSink, SinkError, Statement, ValueRef};
@@ -140,6 +140,17 @@ impl Engine {
     pub(crate) fn with(options: WriterOptions) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let mut engine = Self { directory, parts: None, next_index: 1, options, listener: None };
+        engine.reopen();
+        engine
+    }
+
+    /// Opens an engine on an empty database that `create` has made, with any page size.
+    pub(crate) fn with_file(create: impl FnOnce(&Path)) -> Self {
+        // The first use of SQLite in this process must be an engine's.
+        let mut engine = Self::new();
+        engine.close();
+        engine.directory = tempfile::tempdir().unwrap();
+        create(&engine.database_options().path);
         engine.reopen();
         engine
     }

@@ -24,5 +24,6 @@ mod pages;
 mod regexp;
 mod schema_limit;
 mod scripts;
+mod shrink;
 mod space;
 mod undo;

@@ -24,6 +24,7 @@ pub(crate) mod remove;
 pub(crate) mod request;
 pub(crate) mod results;
 pub(crate) mod running;
+pub(crate) mod shrink;
 pub(crate) mod snapshot;
 pub(crate) mod spool;
 pub(crate) mod sql;

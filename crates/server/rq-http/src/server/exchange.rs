@@ -192,6 +192,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::History
         | Endpoint::Statements
         | Endpoint::MountPages
+        | Endpoint::Shrink
         | Endpoint::Snapshot
         | Endpoint::Reap
         | Endpoint::Status

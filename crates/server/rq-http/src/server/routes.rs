@@ -46,6 +46,8 @@ pub(crate) enum Endpoint {
     Forget,
     /// Undoing writes. The node checks the permissions.
     Undo,
+    /// Returning free pages to the file system.
+    Shrink,
     /// The calls of mounts.
     MountCall,
     /// The pages that a mount lacks.
@@ -178,7 +180,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 40] = {
+static ROUTES: [Route; 41] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -215,6 +217,7 @@ static ROUTES: [Route; 40] = {
         row(paths::HISTORY, Exact, E::History, &[], M::Get, Some(JSON)),
         row(paths::HISTORY_FORGET, Exact, E::Forget, &[P::Load], M::Post, None),
         row(paths::UNDO, Exact, E::Undo, &[], M::Post, Some(JSON)),
+        row(paths::SHRINK, Exact, E::Shrink, &[P::Execute], M::Post, Some(JSON)),
         row(rq_mount_protocol::CALL_PATH, Exact, E::MountCall, &[P::Mount], M::Post, None),
         row(rq_mount_protocol::PAGES_PATH, Exact, E::MountPages, &[P::Mount], M::Post, None),
         row(rq_mount_protocol::directory::PATH_PREFIX, Prefix, E::Directory, &[], M::Post, None),

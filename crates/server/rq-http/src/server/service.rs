@@ -38,7 +38,7 @@ use crate::{
     handlers::{
         archived, backup, changes, enqueue, forget, history, hold, hrana, leader, licenses, load,
         membership, mount, nodes, openapi, queue::Queue, quorum::QuorumProbe, ready, recover,
-        remove, request, running, snapshot, sql, transactions, vote,
+        remove, request, running, shrink, snapshot, sql, transactions, vote,
     },
     limits::{CONTROL_BODY_BYTES, Limits},
     observe::{debug, metrics::Metrics, scrape, status, traffic::Traffic},
@@ -336,6 +336,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Statements => Box::pin(running::statements(&call)).await,
         Endpoint::Changes => Box::pin(changes::follow(&call)).await,
         Endpoint::History => Box::pin(history::history(&call)).await,
+        Endpoint::Shrink => Box::pin(shrink::shrink(&mut call)).await,
         Endpoint::Forget => Box::pin(forget::forget(&mut call)).await,
         Endpoint::Undo => Box::pin(history::undo(&mut call)).await,
         Endpoint::MountCall => Box::pin(mount::call(&mut call)).await,

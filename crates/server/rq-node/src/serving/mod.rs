@@ -5,6 +5,7 @@ pub(crate) mod hosting;
 pub(crate) mod kind;
 pub(crate) mod load;
 pub(crate) mod read;
+pub(crate) mod shrink;
 pub(crate) mod transaction;
 pub(crate) mod write;
 
@@ -16,6 +17,7 @@ pub(crate) struct ServingLayer {
     pub(crate) reads: Arc<read::Reads>,
     pub(crate) loads: Arc<load::Loads>,
     pub(crate) transactions: Arc<transaction::Transactions>,
+    pub(crate) shrinks: shrink::Shrinks,
     pub(crate) mounts: Arc<hosting::mount::Mounts>,
     pub(crate) directories: Arc<hosting::directory::Directories>,
 }

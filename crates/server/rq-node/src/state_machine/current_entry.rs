@@ -98,6 +98,9 @@ impl CurrentEntry {
             Some(Operation::Maintenance(Maintenance::Vacuum { .. })) => {
                 Some("VACUUM cannot be interrupted")
             }
+            Some(Operation::Maintenance(Maintenance::Shrink(_))) => {
+                Some("it is one short step of a shrink; stop rqctl shrink instead")
+            }
             Some(Operation::Group(_)) => Some("it commits a group of concurrent transactions"),
             Some(Operation::Batch(_) | Operation::Maintenance(_)) if !has_whole_requests => Some(
                 "it is a part of a request that was split at a VACUUM, or the cluster itself began it",

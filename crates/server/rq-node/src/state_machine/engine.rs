@@ -3,7 +3,7 @@
 use std::{
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
@@ -71,6 +71,8 @@ pub(crate) struct Engine {
     /// The entry that the database had applied when this process opened it; `None` if another
     /// program may have written to the file before.
     pub(crate) opened_at: Option<u64>,
+    /// The last entry up to that one that may have changed the database. Set once the log is open.
+    pub(crate) last_change_at_opening: OnceLock<u64>,
     /// How many times the WAL file was found too large.
     checks: AtomicU64,
     /// The size of the WAL at the last check, in bytes.
@@ -84,6 +86,8 @@ pub(crate) struct Engine {
     reclaim_check: Mutex<(tokio::time::Instant, u64)>,
     /// The size of the database at the last check for reclaimable space.
     checked_size: AtomicU64,
+    /// Whether a shrink waits for the database file to be truncated.
+    is_truncation_requested: AtomicBool,
     metrics: Arc<Metrics>,
     environment: Environment,
     directory: PathBuf,
@@ -130,6 +134,7 @@ impl Engine {
         Ok(Arc::new(Self {
             wal,
             opened_at: opened.state.applied.filter(|_| opened.is_as_left).map(|id| id.index),
+            last_change_at_opening: OnceLock::new(),
             incoming_loads,
             commits,
             parking,
@@ -141,6 +146,7 @@ impl Engine {
             is_pinned: AtomicBool::new(false),
             reclaim_check: Mutex::new((tokio::time::Instant::now(), 0)),
             checked_size: AtomicU64::new(0),
+            is_truncation_requested: AtomicBool::new(false),
             applier: Arc::new(applier),
             permits,
             durability,
@@ -282,6 +288,23 @@ impl Engine {
             let before = self.checked_size.swap(size.total, Ordering::Relaxed);
             file.max(before) >= size.total + RECLAIM_BYTES_MIN
         })
+    }
+
+    /// Returns whether the database file is no larger than the database. Otherwise requests the
+    /// checkpoint that truncates the file, however little that returns.
+    pub(crate) fn request_truncation(&self) -> bool {
+        let file = self.applier.replacer().options().path.metadata().map_or(0, |file| file.len());
+        let is_truncated = self.readers.size().is_ok_and(|size| file <= size.total);
+        self.is_truncation_requested.fetch_or(!is_truncated, Ordering::Relaxed);
+        is_truncated
+    }
+
+    /// Runs the checkpoint of [`Self::request_truncation`].
+    pub(crate) fn truncate_if_requested(&self, cap: u64) {
+        if self.is_truncation_requested.swap(false, Ordering::Relaxed) {
+            let empties_wal = self.wal_file_bytes() <= WAL_FILE_KEPT;
+            self.run_checkpoint(cap, if empties_wal { 0 } else { u64::MAX });
+        }
     }
 
     /// Runs a checkpoint, and records its outcome in the metrics and the log.

@@ -13,6 +13,7 @@ mod history;
 mod load;
 mod parsing;
 mod retention;
+mod shrink;
 mod target;
 
 pub use rq_health::{Check, Severity, certificates::EXPIRY_DAYS};
@@ -34,5 +35,6 @@ pub use self::{
     load::{Boot, ColumnType, Decimal, Existing, Load, RowFormat, Rows},
     parsing::{attach_compress_value, reason, unless_accidental_help},
     retention::Retention,
+    shrink::Shrink,
     target::RecoveryTarget,
 };

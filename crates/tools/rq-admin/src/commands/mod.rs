@@ -10,5 +10,7 @@ pub mod history;
 pub mod maintenance;
 pub mod members;
 pub mod monitoring;
+pub(crate) mod paced;
 pub mod restore;
 pub mod rows;
+pub mod shrink;

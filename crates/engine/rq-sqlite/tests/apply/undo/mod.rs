@@ -3,7 +3,7 @@
 mod full_text;
 mod migrations;
 #[expect(clippy::print_stderr, reason = "a failing search shows its seed and its history")]
-mod oracle;
+pub(crate) mod oracle;
 mod recorded;
 
 use self::recorded::RecordedEngine;

@@ -42,6 +42,7 @@ use crate::{
                 BootstrapProposal, DirectLoadStep, Envelope, LoadStep, Newcomer, Repair, Results,
                 RpcRequest, RpcResponse, SetVote, StepDown, TaggedWrite,
             },
+            shrink::FileQuery,
             statements::{EncodedRequest, RequestLimits},
         },
         snapshot::Receiver,
@@ -145,6 +146,7 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::Metadata(())
         | RpcRequest::ReadIndex(())
         | RpcRequest::Reach(_)
+        | RpcRequest::File(_)
         | RpcRequest::Archived(_) => {
             return None;
         }
@@ -182,6 +184,7 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
             return None;
         }
         RpcRequest::ForgetHistory(_) => ("forget history", &[Permission::Load]),
+        RpcRequest::Shrink(_) => ("shrink", &[Permission::Execute]),
         RpcRequest::Load(_) => ("load", &[Permission::Load]),
         RpcRequest::Remove(_) => ("remove node", &[Permission::Remove]),
         RpcRequest::StepDown(_) => ("stepdown", &[Permission::LeaderOps]),
@@ -212,6 +215,8 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
         | RpcRequest::ForgetHistory(_)
         | RpcRequest::Reach(_)
         | RpcRequest::Interrupt(_)
+        | RpcRequest::Shrink(_)
+        | RpcRequest::File(_)
         | RpcRequest::DirectLoad(_) => return,
         RpcRequest::Metadata(()) => &metrics.metadata_rpcs,
         RpcRequest::Execute(_) | RpcRequest::Tagged(TaggedWrite { unified: false, .. }) => {
@@ -249,6 +254,7 @@ impl Node {
         }
         if let RpcRequest::DirectLoad(DirectLoadStep { to, .. })
         | RpcRequest::Reach(EntryQuery { to, .. })
+        | RpcRequest::File(FileQuery { to, .. })
         | RpcRequest::Interrupt(EntryQuery { to, .. }) = operation
             && to != inner.base.identity.raft_id
         {
@@ -313,6 +319,7 @@ impl Node {
         Ok(RpcResponse::Results(Results::new(results, served.level, served.index)))
     }
 
+    #[expect(clippy::too_many_lines, reason = "a table with one arm for each request")]
     async fn run_operation(
         &self,
         operation: RpcRequest,
@@ -320,7 +327,8 @@ impl Node {
         time_left: Option<Duration>,
     ) -> Result<RpcResponse, Error> {
         let inner = self.open_inner()?;
-        let ServingLayer { writes, reads, loads, mounts, transactions, .. } = &*inner.serving;
+        let ServingLayer { writes, reads, loads, mounts, transactions, shrinks, .. } =
+            &*inner.serving;
         let ControlLayer { membership, checks, .. } = &*inner.control;
 
         let run = |kind, bytes, tag| self.run_forwarded(kind, bytes, tag, time_left);
@@ -343,6 +351,12 @@ impl Node {
                 Box::pin(inner.serve_history(operation, credentials)).await
             }
             RpcRequest::ForgetHistory(time) => inner.forget_here(time).await.map(RpcResponse::Done),
+            RpcRequest::Shrink(call) => {
+                Box::pin(shrinks.run(call, credentials)).await.map(RpcResponse::Shrink)
+            }
+            RpcRequest::File(query) => {
+                Ok(RpcResponse::File(shrinks.file_report(query.truncates).await))
+            }
             RpcRequest::Status(id) => inner.serve_status(&id),
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
             RpcRequest::EndTransaction(id) => {

@@ -19,6 +19,7 @@ mod repairs;
 mod report;
 pub(crate) mod requests;
 pub(crate) mod session_host;
+mod shrink;
 mod tagged;
 mod transactions;
 mod wiring;

@@ -25,6 +25,7 @@ use crate::{
         kind::KindCache,
         load::Loads,
         read::{ROUND_TIMEOUT, Reads, archive::ArchiveReaders, passing::Passing, rounds::Rounds},
+        shrink::Shrinks,
         transaction::{
             Transactions, concurrent::QUEUED_CALLS_MAX, contention::Contention,
             freshness::Freshness, listing::Listings, lock::WriteLock, queues::ConflictQueues,
@@ -111,7 +112,8 @@ impl LowerLayers {
             replication: Arc::clone(replication),
         });
         let directories = Arc::new(Directories::new(Arc::clone(&mounts)));
-        ServingLayer { writes, reads, loads, transactions, mounts, directories }
+        let shrinks = Shrinks::new(Arc::clone(&transactions));
+        ServingLayer { writes, reads, loads, transactions, shrinks, mounts, directories }
     }
 
     fn writes(&self, lock: Arc<WriteLock>) -> Arc<Writes> {

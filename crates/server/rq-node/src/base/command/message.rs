@@ -2,7 +2,10 @@
 
 use rq_history::{Origin, undo::UndoEntry};
 use rq_sql::{Parameter, Statement, Value};
-use rq_sqlite::{Budget, EntryRequest, Maintenance, Mode, OLDEST_RULES, Settings, SpaceLimit};
+use rq_sqlite::{
+    Budget, EntryRequest, Maintenance, Mode, OLDEST_RULES, PathLink, Settings, ShrinkStep,
+    SpaceLimit,
+};
 
 use super::{
     Command, CommandError, Work, pages,
@@ -141,6 +144,13 @@ struct MaintenanceMessage {
     page_size: Option<u32>,
     #[prost(uint32, optional, tag = "4")]
     auto_vacuum: Option<u32>,
+    /// The next three fields hold the links of a step of a shrink, one element for each.
+    #[prost(uint32, repeated, tag = "5")]
+    parent_distances: Vec<u32>,
+    #[prost(uint32, repeated, tag = "6")]
+    pages: Vec<u32>,
+    #[prost(bool, repeated, tag = "7")]
+    are_moved: Vec<bool>,
 }
 
 impl ValueMessage {
@@ -174,6 +184,7 @@ const KIND_VACUUM: u32 = 1;
 const KIND_ANALYZE: u32 = 2;
 const KIND_OPTIMIZE: u32 = 3;
 const KIND_REINDEX: u32 = 4;
+const KIND_SHRINK: u32 = 5;
 
 impl From<&Command> for CommandMessage {
     fn from(command: &Command) -> Self {
@@ -235,7 +246,7 @@ impl From<&Statement> for StatementMessage {
 
 impl From<&Maintenance> for MaintenanceMessage {
     fn from(maintenance: &Maintenance) -> Self {
-        let empty = Self { kind: 0, target: None, page_size: None, auto_vacuum: None };
+        let empty = Self::default();
         match maintenance {
             Maintenance::Vacuum { page_size, auto_vacuum } => Self {
                 kind: KIND_VACUUM,
@@ -250,6 +261,13 @@ impl From<&Maintenance> for MaintenanceMessage {
             Maintenance::Reindex { target } => {
                 Self { kind: KIND_REINDEX, target: target.clone(), ..empty }
             }
+            Maintenance::Shrink(ShrinkStep { links }) => Self {
+                kind: KIND_SHRINK,
+                parent_distances: links.iter().map(|link| link.parent_distance).collect(),
+                pages: links.iter().map(|link| link.page).collect(),
+                are_moved: links.iter().map(|link| link.is_moved).collect(),
+                ..empty
+            },
         }
     }
 }
@@ -366,6 +384,20 @@ impl TryFrom<MaintenanceMessage> for Maintenance {
             KIND_ANALYZE => Self::Analyze { target: message.target },
             KIND_OPTIMIZE => Self::Optimize,
             KIND_REINDEX => Self::Reindex { target: message.target },
+            KIND_SHRINK => {
+                let MaintenanceMessage { parent_distances, pages, are_moved, .. } = message;
+                if parent_distances.len() != pages.len() || are_moved.len() != pages.len() {
+                    return Err(damaged("its paths are incomplete"));
+                }
+                let links = parent_distances.into_iter().zip(pages).zip(are_moved).map(
+                    |((parent_distance, page), is_moved)| PathLink {
+                        parent_distance,
+                        page,
+                        is_moved,
+                    },
+                );
+                Self::Shrink(ShrinkStep { links: links.collect() })
+            }
             _ => return Err(damaged("its kind of maintenance is unknown")),
         })
     }

@@ -44,7 +44,8 @@ use rq_sql::{Statement, Value};
 use rq_sqlite::{
     Budget, EXTENSIONS, Entry, EntryId, EntryRequest, EntryTransaction, IdFloor, IdReservations,
     Maintenance, Mode, MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, RULES_5,
-    RULES_8, SESSIONS, Settings, SpaceLimit, UNDO, WalSize, statement_rules, versioned_extensions,
+    RULES_8, RULES_10, SESSIONS, Settings, SpaceLimit, UNDO, WalSize, statement_rules,
+    versioned_extensions,
 };
 
 pub(crate) use self::message::{CellMessage, StatementMessage, ValueMessage};
@@ -280,6 +281,7 @@ impl Stamper {
         // Except for rules 5, 6, 8 and 9, a database stays readable by older programs until it uses what they lack.
         let rules = match (work.needs_sessions(), extensions.is_empty()) {
             _ if matches!(work, Work::Undo(_)) => rules.max(UNDO),
+            _ if matches!(work, Work::Maintenance(Maintenance::Shrink(_))) => rules.max(RULES_10),
             _ if work.needs_reservations() => rules.max(RULES_8),
             _ if rules >= RULES_5 => statement_rules(rules),
             (true, _) => SESSIONS,
@@ -472,6 +474,7 @@ impl Command {
                     Maintenance::Analyze { .. } => "ANALYZE",
                     Maintenance::Optimize => "PRAGMA optimize",
                     Maintenance::Reindex { .. } => "REINDEX",
+                    Maintenance::Shrink(_) => "a step of a shrink",
                 };
                 return name.to_owned();
             }
@@ -628,12 +631,17 @@ mod tests {
     #[test]
     fn a_decoded_command_equals_the_encoded_one() {
         let vacuum = Maintenance::Vacuum { page_size: Some(8192), auto_vacuum: Some(2) };
+        let mut step = rq_sqlite::ShrinkStep::default();
+        let root = step.push(None, 2, false);
+        step.push(Some(root), u32::MAX, true);
         let works = [
             Work::Batch(requests()),
             Work::Batch(Vec::new()),
             Work::ForgetHistory(0),
             Work::Maintenance(vacuum),
             Work::Maintenance(Maintenance::Optimize),
+            Work::Maintenance(Maintenance::Shrink(rq_sqlite::ShrinkStep::default())),
+            Work::Maintenance(Maintenance::Shrink(step)),
             Work::Maintenance(Maintenance::Analyze { target: Some("t".to_owned()) }),
             Work::Maintenance(Maintenance::Reindex { target: None }),
         ];

@@ -99,6 +99,7 @@ impl CheckpointTask {
         self.parts.checkpoint_if_due(self.limits.wal_bytes_max, CHECKPOINT_WAL_BYTES);
         let wal_growth_max = self.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
         self.parts.reclaim_space(wal_growth_max, self.progress.is_short_of_space());
+        self.parts.truncate_if_requested(wal_growth_max);
         self.parts.close_idle_readers();
     }
 }
@@ -173,6 +174,7 @@ impl MaintenanceTask {
             }
             maintainer.replication.receiver.discard(ABANDONED_AFTER).await;
             maintainer.serving.loads.abort_abandoned().await;
+            maintainer.serving.shrinks.forget_abandoned();
             if let Err(error) = maintainer.serving.loads.purge_unlogged(&mut self.unlogged).await {
                 let sentence =
                     format!("a new member waits until the log is purged of a load: {error}");

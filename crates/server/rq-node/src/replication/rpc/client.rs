@@ -128,6 +128,8 @@ pub(crate) fn unexpected(to: &str, response: &RpcResponse) -> Error {
         RpcResponse::Directory(_) => "the reply for a directory",
         RpcResponse::Relay(_) => "a relayed response",
         RpcResponse::Reach(_) => "the state of an entry",
+        RpcResponse::Shrink(_) => "the progress of a shrink",
+        RpcResponse::File(_) => "the state of its file",
         RpcResponse::Index(_) => "an index",
         RpcResponse::Changes(_) => "changes",
         RpcResponse::History(_) => "a part of the history",
@@ -176,6 +178,9 @@ impl RpcRequest {
             | Self::Changes(_)
             | Self::HistoryPage(_)
             | Self::HistoryChunk(_)
+            // A step changes no row, and may be repeated.
+            | Self::Shrink(_)
+            | Self::File(_)
             | Self::Repair(_) => false,
         }
     }
@@ -194,6 +199,7 @@ impl RpcRequest {
                 | Self::Mount(_)
                 | Self::Directory(_)
                 | Self::Undo(_)
+                | Self::Shrink(_)
                 | Self::Relay(_)
                 | Self::ReadIndex(())
         )

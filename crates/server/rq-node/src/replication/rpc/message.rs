@@ -17,6 +17,7 @@ use super::{
     failure::ErrorMessage,
     long_entry::{EntryQuery, EntryReport},
     relay::{RelayCall, RelayedChunk},
+    shrink::{FileQuery, FileReport, ShrinkCall, ShrinkProgress},
     statements::EncodedRequest,
 };
 pub(crate) use super::{
@@ -151,6 +152,12 @@ pub(crate) enum RpcRequest {
     /// Interrupts an entry if the recipient may promise for it, and responds as to `Reach`.
     #[prost(message, tag = "101")]
     Interrupt(EntryQuery),
+    /// Continues the leader's shrink.
+    #[prost(message, tag = "110")]
+    Shrink(ShrinkCall),
+    /// Returns the state of the recipient's database file.
+    #[prost(message, tag = "111")]
+    File(FileQuery),
 }
 
 /// A call for an application's directory, which is decoded after the caller is authorized.
@@ -312,6 +319,12 @@ pub(crate) enum RpcResponse {
     /// How far the node has come with an entry.
     #[prost(message, tag = "100")]
     Reach(EntryReport),
+    /// How far a shrink has come.
+    #[prost(message, tag = "110")]
+    Shrink(ShrinkProgress),
+    /// The state of the node's database file.
+    #[prost(message, tag = "111")]
+    File(FileReport),
 }
 
 /// The result of a successful join.
@@ -337,7 +350,7 @@ struct EnvelopeMessage {
     password: String,
     #[prost(
         oneof = "RpcRequest",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95, 100, 101"
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95, 100, 101, 110, 111"
     )]
     operation: Option<RpcRequest>,
     #[prost(uint64, optional, tag = "14")]
@@ -351,7 +364,7 @@ struct EnvelopeMessage {
 struct ResponseMessage {
     #[prost(
         oneof = "RpcResponse",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60, 61, 80, 90, 100"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60, 61, 80, 90, 100, 110, 111"
     )]
     response: Option<RpcResponse>,
     /// The writes that the request has committed.

@@ -13,5 +13,6 @@ pub(crate) mod long_entry;
 pub(crate) mod message;
 pub(crate) mod relay;
 pub(crate) mod results;
+pub(crate) mod shrink;
 pub(crate) mod statements;
 pub(crate) mod write_slots;

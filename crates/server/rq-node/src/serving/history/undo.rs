@@ -19,14 +19,10 @@ use rq_sqlite::{
 use super::search::Search;
 use crate::{
     Error,
-    base::{command::Work, identity},
+    base::command::Work,
     serving::{
         read::ROUND_TIMEOUT,
-        transaction::{
-            Transactions,
-            error::SessionError,
-            lock::{Claimant, LockUseGuard, WriteLock},
-        },
+        transaction::{Transactions, held_lock::HeldLock},
     },
 };
 
@@ -85,19 +81,6 @@ pub(crate) struct Undo<'a> {
     pub(crate) request: &'a UndoRequest,
     pub(crate) viewer: Viewer,
     pub(crate) credentials: Option<Credentials>,
-}
-
-/// Releases the write lock when dropped.
-struct HeldLock<'a> {
-    lock: &'a WriteLock,
-    id: u64,
-    _in_use: LockUseGuard<'a>,
-}
-
-impl Drop for HeldLock<'_> {
-    fn drop(&mut self) {
-        self.lock.release(self.id);
-    }
 }
 
 impl Undo<'_> {
@@ -234,20 +217,8 @@ impl Undo<'_> {
 
     /// Takes the write lock, and gives the writer the rules and the extensions of the next entry.
     async fn lock(&self) -> Result<HeldLock<'_>, Error> {
-        let Transactions { writes, base, lock, .. } = self.transactions;
-        let id = identity::random(&base.environment);
-        let user = self.credentials.as_ref().map(|credentials| credentials.username().to_owned());
-        let lock = match self
-            .transactions
-            .take_lock(Claimant { id, user, node: base.identity.name.clone() })
-            .await
-        {
-            Ok(in_use) => HeldLock { lock, id, _in_use: in_use },
-            Err(SessionError::Node(error)) => return Err(error),
-            Err(SessionError::Statement(error) | SessionError::Aborted(error)) => {
-                return Err(Error::Request(error.message));
-            }
-        };
+        let writes = &self.transactions.writes;
+        let lock = self.transactions.hold_lock(self.credentials.as_ref()).await?;
         let rules = self.transactions.replication.consensus.rules().max(UNDO);
         if !self.on_writer(move |writer| writer.can_dry_run(rules, versioned_extensions())).await? {
             let empty =

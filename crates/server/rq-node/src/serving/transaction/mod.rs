@@ -25,6 +25,7 @@ pub(crate) mod coordinator;
 pub(crate) mod error;
 pub(crate) mod freshness;
 mod group;
+pub(crate) mod held_lock;
 mod leader;
 pub(crate) mod listing;
 pub(crate) mod lock;

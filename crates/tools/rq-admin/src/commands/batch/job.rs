@@ -17,20 +17,18 @@ use rq_terminal::{
 use tokio::time::{sleep, sleep_until};
 
 use super::{
-    connection::{Connection, RequestError, integer},
     key::Key,
-    pace::{BatchSize, Retries},
     plan::{self, Plan, QUERY_TIMEOUT, SCHEMA_VERSION, within},
     position::{KeyRange, Position},
     queries::Queries,
 };
+use crate::commands::paced::{
+    connection::{Connection, RequestError, integer},
+    pace::{BatchSize, DEFAULT_BATCH_TIME, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
+};
 use crate::{Context, cli::Batch, signals::stopped};
 
-const DEFAULT_BATCH_TIME: Duration = Duration::from_millis(50);
 const DEFAULT_ROWS_MAX: u32 = 20_000;
-const DEFAULT_LAG_MAX: Duration = Duration::from_secs(1);
-/// How long a job waits for a cluster that is unavailable.
-const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
 const LAG_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// One search examines the rows of at most this many full batches, so its snapshot is short-lived.
 const WINDOW_BATCHES: u64 = 10;

@@ -8,9 +8,7 @@ mod plan;
 mod report;
 mod undo_space;
 
-mod connection;
 mod key;
-mod pace;
 mod position;
 mod queries;
 mod recorded;
@@ -25,7 +23,8 @@ use rq_terminal::{
     terminal::{Danger, warn},
 };
 
-use self::{connection::Connection, job::Job, pace::Retries, plan::Plan, recorded::RecordedJob};
+use self::{job::Job, plan::Plan, recorded::RecordedJob};
+use crate::commands::paced::{connection::Connection, pace::Retries};
 use crate::{
     Context,
     backup::catalog,

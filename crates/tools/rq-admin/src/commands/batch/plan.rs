@@ -14,14 +14,17 @@ use rq_sql::{
 use rq_terminal::failure::{Exit, Failure};
 
 use super::{
-    connection::{Connection, RequestError, Rows, integer, unexpected_response},
     key::Key,
     position::{KeyRange, Position},
     queries::{Queries, TableKey},
 };
 use crate::{
     cli::Batch,
-    commands::{history::text::quantity, restore::objects::definitions},
+    commands::{
+        history::text::quantity,
+        paced::connection::{Connection, RequestError, Rows, integer, unexpected_response},
+        restore::objects::definitions,
+    },
 };
 
 /// The timeout of each query. The plan does without a count that takes longer, and the search

@@ -25,13 +25,13 @@ use crate::cluster::{
 /// How often the members are listed again, which finds those that have returned or joined.
 const MEMBERS_AGE_MAX: Duration = Duration::from_secs(30);
 
-pub(super) type Rows = Vec<Vec<Cell>>;
+pub(crate) type Rows = Vec<Vec<Cell>>;
 
 /// A job's connection to the cluster.
-pub(super) struct Connection {
+pub(crate) struct Connection {
     configured: Client,
     /// The client that takes the requests.
-    pub(super) client: Client,
+    pub(crate) client: Client,
     /// The node ID and a client of each running member.
     members: Vec<(String, Client)>,
     listed_at: Instant,
@@ -39,24 +39,24 @@ pub(super) struct Connection {
     /// The settings that precede each request.
     pragmas: Vec<Statement>,
     /// The level of reads. Only `strong` is certain to see a write whose outcome is unknown.
-    pub(super) level: Level,
+    pub(crate) level: Level,
 }
 
 /// The failure of a request or of one of its statements.
-pub(super) struct RequestError {
-    pub(super) failure: Failure,
+pub(crate) struct RequestError {
+    pub(crate) failure: Failure,
     code: Option<Code>,
 }
 
 /// A committed batch.
-pub(super) struct Written {
-    pub(super) rows: u64,
-    pub(super) id: Option<WriteId>,
-    pub(super) index: u64,
+pub(crate) struct Written {
+    pub(crate) rows: u64,
+    pub(crate) id: Option<WriteId>,
+    pub(crate) index: u64,
 }
 
 impl Connection {
-    pub(super) fn new(client: Client, pragmas: Vec<Statement>) -> Self {
+    pub(crate) fn new(client: Client, pragmas: Vec<Statement>) -> Self {
         Self {
             configured: client.clone(),
             client,
@@ -70,7 +70,7 @@ impl Connection {
 
     /// Lists the members, and turns to a follower. If the leader fails, the follower finds out
     /// whether a forwarded write was committed, which a client of the leader cannot.
-    pub(super) async fn find_members(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn find_members(&mut self) -> Result<(), Failure> {
         self.listed_at = Instant::now();
         let (mut cluster, lister) = match Cluster::list(&self.configured).await {
             Ok(cluster) => (cluster, self.configured.clone()),
@@ -94,14 +94,14 @@ impl Connection {
     }
 
     /// Turns to the next member after a failure. The configured hosts come last.
-    pub(super) fn fail_over(&mut self) {
+    pub(crate) fn fail_over(&mut self) {
         self.failures += 1;
         let member = self.members.get(self.failures % (self.members.len() + 1));
         self.client = member.map_or(&self.configured, |(_, client)| client).clone();
     }
 
     /// The hosts for a later command, if the configured ones have failed and a member works.
-    pub(super) async fn replacement_hosts(&self) -> Option<Vec<String>> {
+    pub(crate) async fn replacement_hosts(&self) -> Option<Vec<String>> {
         let responds = async |client: &Client| {
             matches!(timeout(MEMBER_TIMEOUT, client.status()).await, Ok(Ok(_)))
         };
@@ -119,7 +119,7 @@ impl Connection {
     }
 
     /// The ID of a running member that has not applied the entry at `index`.
-    pub(super) async fn lagging_member(&mut self, index: u64) -> Option<String> {
+    pub(crate) async fn lagging_member(&mut self, index: u64) -> Option<String> {
         if self.listed_at.elapsed() > MEMBERS_AGE_MAX {
             // After a failure, the previous list remains.
             drop(self.find_members().await);
@@ -140,7 +140,7 @@ impl Connection {
     }
 
     /// Requests the status of each running member.
-    pub(super) fn member_statuses(
+    pub(crate) fn member_statuses(
         &self,
     ) -> impl Iterator<Item = impl Future<Output = Option<MemberStatus>>> {
         self.members.iter().map(async |(_, client)| {
@@ -149,7 +149,7 @@ impl Connection {
     }
 
     /// Runs queries in order, and returns the rows of each.
-    pub(super) async fn read<const N: usize>(
+    pub(crate) async fn read<const N: usize>(
         &self,
         queries: [&str; N],
         time_limit: Duration,
@@ -167,7 +167,7 @@ impl Connection {
     }
 
     /// Runs one batch as a transaction.
-    pub(super) async fn write(&self, batch: Statement) -> Result<Written, RequestError> {
+    pub(crate) async fn write(&self, batch: Statement) -> Result<Written, RequestError> {
         let params = Params { transaction: true, raft_index: true, ..Params::default() };
         let statements = [self.pragmas.clone(), vec![batch]].concat();
         let mut response =
@@ -202,24 +202,24 @@ impl Connection {
 }
 
 /// The only value of a result.
-pub(super) fn integer(rows: &Rows) -> Result<i64, Failure> {
+pub(crate) fn integer(rows: &Rows) -> Result<i64, Failure> {
     match rows.first().map(Vec::as_slice) {
         Some([Cell::Integer(integer)]) => Ok(*integer),
         _ => Err(unexpected_response()),
     }
 }
 
-pub(super) fn unexpected_response() -> Failure {
+pub(crate) fn unexpected_response() -> Failure {
     Failure::new(Exit::Incompatible, "the server returned an unexpected result; check its version")
 }
 
 impl RequestError {
     /// Whether the request has exceeded a limit that one with fewer rows may meet.
-    pub(super) fn is_too_large(&self) -> bool {
+    pub(crate) fn is_too_large(&self) -> bool {
         matches!(self.code, Some(Code::BudgetExceeded | Code::ResultTooLarge | Code::BodyTooLarge))
     }
 
-    pub(super) fn is_query_timeout(&self) -> bool {
+    pub(crate) fn is_query_timeout(&self) -> bool {
         self.code == Some(Code::QueryTimeout)
     }
 }

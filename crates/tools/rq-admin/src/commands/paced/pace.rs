@@ -4,6 +4,13 @@ use std::time::{Duration, Instant};
 
 use rq_terminal::failure::{Exit, Failure};
 
+/// The default of `--batch-time`.
+pub(crate) const DEFAULT_BATCH_TIME: Duration = Duration::from_millis(50);
+/// The default of `--max-lag`.
+pub(crate) const DEFAULT_LAG_MAX: Duration = Duration::from_secs(1);
+/// How long a job waits for a cluster that is unavailable.
+pub(crate) const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
+
 const FIRST_ROWS: u32 = 10;
 /// A batch is at most this many times as large as the previous one.
 const GROWTH_MAX: u128 = 4;
@@ -13,9 +20,9 @@ const KEY_BYTES_MAX: u128 = 1 << 20;
 const FAILOVER_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(300);
 
-/// Adapts the number of rows in a batch to a target time.
-pub(super) struct BatchSize {
-    pub(super) rows: u32,
+/// Adapts the number of rows in a batch, or of pages in a step of a shrink, to a target time.
+pub(crate) struct BatchSize {
+    pub(crate) rows: u32,
     rows_max: u32,
     target: Duration,
     /// The time of the fastest batch, as an estimate of the cost that fewer rows would not lower.
@@ -23,12 +30,12 @@ pub(super) struct BatchSize {
 }
 
 impl BatchSize {
-    pub(super) fn new(rows_max: u32, target: Duration) -> Self {
+    pub(crate) fn new(rows_max: u32, target: Duration) -> Self {
         Self { rows: FIRST_ROWS.min(rows_max), rows_max, target, shortest: Duration::MAX }
     }
 
     /// Learns from a committed batch.
-    pub(super) fn record(&mut self, rows: usize, key_bytes: usize, elapsed: Duration) {
+    pub(crate) fn record(&mut self, rows: usize, key_bytes: usize, elapsed: Duration) {
         self.shortest = self.shortest.min(elapsed);
         // Over a slow network, even one row misses the target. Batches must not shrink to that.
         let target = self.target.max(self.shortest * 2);
@@ -41,7 +48,7 @@ impl BatchSize {
 
     /// Halves the maximum after a batch has exceeded a limit of the node. Returns `false` if the
     /// batch had only one row.
-    pub(super) fn shrink(&mut self) -> bool {
+    pub(crate) fn shrink(&mut self) -> bool {
         if self.rows == 1 {
             return false;
         }
@@ -52,7 +59,7 @@ impl BatchSize {
 }
 
 /// Counts consecutive failures.
-pub(super) struct Retries {
+pub(crate) struct Retries {
     /// How long failures are retried quickly, before those of `--retries` begin.
     grace: Duration,
     allowed: u32,
@@ -61,16 +68,16 @@ pub(super) struct Retries {
 }
 
 impl Retries {
-    pub(super) fn new(grace: Duration, allowed: u32) -> Self {
+    pub(crate) fn new(grace: Duration, allowed: u32) -> Self {
         Self { grace, allowed, used: 0, failing_since: None }
     }
 
-    pub(super) fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         *self = Self::new(self.grace, self.allowed);
     }
 
     /// The delay before the next attempt; `None` if the failure is final.
-    pub(super) fn delay_after(&mut self, failure: &Failure) -> Option<Duration> {
+    pub(crate) fn delay_after(&mut self, failure: &Failure) -> Option<Duration> {
         if !matches!(
             failure.exit,
             Exit::Failed
