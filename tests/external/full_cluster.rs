@@ -1,8 +1,18 @@
 //! Three nodes on three small file systems: no write stalls them, and the operator can delete.
 
-use std::{process::Command, thread, time::Duration};
+use std::{
+    process::Command,
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
+    thread,
+    time::Duration,
+};
 
-use rq_tests::{Node, Response, mount::wait_until};
+use rq_tests::{
+    Node, Response,
+    cluster::StopClientsOnDrop,
+    manual::{blocks, read},
+    wait_until,
+};
 use serde_json::json;
 
 use crate::{Suite, desk::Desk, full_disk::Disk, isolation::on_own_machine};
@@ -31,6 +41,7 @@ pub(crate) fn suites() -> Vec<Suite> {
     isolated_suites![
         a_delete_that_does_not_fit_fails_and_runs_in_batches,
         a_vacuum_needs_the_space_on_every_voter,
+        the_runbook_frees_disks_that_the_application_has_filled,
         status_names_the_cancel_when_another_program_takes_the_space,
     ]
 }
@@ -55,7 +66,7 @@ impl SmallCluster {
         }
         let mut desk = Desk::new();
         desk.connect(&nodes[0]);
-        desk.ok("rqctl wait healthy");
+        desk.ok("rqctl node wait n2 --for voter; rqctl node wait n3 --for voter");
         let events = "CREATE TABLE events (id INTEGER PRIMARY KEY, at, kind, payload)";
         nodes[0].execute(&json!(["CREATE TABLE small (x)", events, EVENTS]).to_string());
         let cluster = Self { nodes, disks, desk };
@@ -126,6 +137,57 @@ fn a_vacuum_needs_the_space_on_every_voter() {
         "{text}"
     );
     cluster.await_write_on_every_node();
+}
+
+/// The commands of the runbook `full-disk` that follow its practice setup.
+fn runbook_commands() -> Vec<String> {
+    let text = read("man/runbooks/full-disk.md");
+    let (_, steps) = text.split_once("\n## 1. ").unwrap();
+    let lines = blocks(steps, "console").into_iter().flatten();
+    lines.filter_map(|line| line.strip_prefix("$ ").map(str::to_owned)).collect()
+}
+
+fn the_runbook_frees_disks_that_the_application_has_filled() {
+    let cluster = SmallCluster::start("4MiB");
+    for (number, free) in [12 * MB, 10 * MB, 11 * MB].into_iter().enumerate() {
+        cluster.leave_free(number, free);
+    }
+    let has_ended = AtomicBool::new(false);
+    let (stored, refused) = (AtomicU64::new(0), AtomicU64::new(0));
+    let insert = r#"["INSERT INTO events (at, payload) VALUES (date(), zeroblob(20000))"]"#;
+    thread::scope(|scope| {
+        let _ending = StopClientsOnDrop(&has_ended);
+        scope.spawn(|| {
+            while !has_ended.load(Ordering::Relaxed) {
+                let response = cluster.nodes[1].post("/db/execute", insert);
+                if response.text().contains("rows_affected") {
+                    stored.fetch_add(1, Ordering::Relaxed);
+                } else {
+                    assert_eq!(response.status, 507, "{}", response.text());
+                    refused.fetch_add(1, Ordering::Relaxed);
+                }
+                thread::sleep(Duration::from_millis(20));
+            }
+        });
+        wait_until("the disks stay full", || refused.load(Ordering::Relaxed) > 100);
+        let commands = runbook_commands();
+        let outputs = Vec::from_iter(commands.iter().map(|command| cluster.desk.ok(command)));
+        let expected = ["rqctl runbook full-disk", "SHA-256", "cannot be undone", "has shrunk"];
+        assert_eq!(outputs.len(), expected.len(), "{commands:?}");
+        for (output, text) in outputs.iter().zip(expected) {
+            assert!(output.contains(text), "no {text:?} in {output}");
+        }
+        let stored_before = stored.load(Ordering::Relaxed);
+        wait_until("writes resume", || stored.load(Ordering::Relaxed) > stored_before + 20);
+    });
+    cluster.await_write_on_every_node();
+    wait_until("all is well", || cluster.desk.run("rqctl status").1.contains("All is well"));
+    let new_rows = cluster.nodes[0].value("SELECT count(*) FROM events WHERE kind IS NULL");
+    assert_eq!(new_rows, stored.into_inner());
+    for node in &cluster.nodes {
+        assert!(node.directory().join("db.sqlite").metadata().unwrap().len() < 40 * MB);
+    }
+    assert_eq!(cluster.nodes[0].value("PRAGMA integrity_check"), "ok");
 }
 
 fn status_names_the_cancel_when_another_program_takes_the_space() {
