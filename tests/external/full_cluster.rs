@@ -58,7 +58,7 @@ impl SmallCluster {
         let disks = Vec::from_iter((0..3).map(|_| Disk::mount().unwrap()));
         let mut nodes: Vec<Node> = Vec::new();
         for (id, disk) in ["n1", "n2", "n3"].into_iter().zip(&disks) {
-            resize(disk, 600 * MB);
+            assert!(try_resize(disk, 600 * MB));
             let mut flags = vec!["-node-id", id, "-limit-free-space", free_space_limit];
             flags.extend(nodes.first().into_iter().flat_map(|first| ["-join", first.raft_addr()]));
             let node = disk.builder(&flags).start();
@@ -84,14 +84,13 @@ impl SmallCluster {
 
     /// Resizes a disk so that this much is free beside the WAL, which the node can empty.
     fn leave_free(&self, number: usize, free: u64) {
-        let space = rustix::fs::statvfs(self.disks[number].path()).unwrap();
-        let used = (space.f_blocks - space.f_bfree) * space.f_frsize;
-        let wal = self.nodes[number].directory().join("db.sqlite-wal").metadata().unwrap().len();
-        resize(&self.disks[number], used + MB);
+        let (disk, wal) =
+            (&self.disks[number], self.nodes[number].directory().join("db.sqlite-wal"));
+        // A node truncates its WAL when it is short of space.
         wait_until("the WAL is truncated", || {
-            self.nodes[number].directory().join("db.sqlite-wal").metadata().unwrap().len() < MB
+            try_resize(disk, used_bytes(disk) + MB) && wal.metadata().unwrap().len() < MB
         });
-        resize(&self.disks[number], used - wal + free);
+        wait_until("the disk is resized", || try_resize(disk, used_bytes(disk) + free));
     }
 
     /// Writes a row once that is admitted, and waits until every node has applied it.
@@ -108,10 +107,16 @@ impl SmallCluster {
     }
 }
 
-fn resize(disk: &Disk, bytes: u64) {
+fn used_bytes(disk: &Disk) -> u64 {
+    let space = rustix::fs::statvfs(disk.path()).unwrap();
+    (space.f_blocks - space.f_bfree) * space.f_frsize
+}
+
+/// Resizes a disk. That fails if the files have just grown beyond the new size.
+fn try_resize(disk: &Disk, bytes: u64) -> bool {
     let mut mount = Command::new("mount");
     mount.args(["-o", &format!("remount,size={bytes}")]).arg(disk.path());
-    assert!(mount.status().unwrap().success());
+    mount.output().unwrap().status.success()
 }
 
 fn a_delete_that_does_not_fit_fails_and_runs_in_batches() {
@@ -122,7 +127,7 @@ fn a_delete_that_does_not_fit_fails_and_runs_in_batches() {
     assert!(text.contains("while node n") && text.contains("rqctl batch"), "{text}");
     cluster.await_write_on_every_node();
     // A batch of 10,240 rows changes 42 MB of pages, so the job must halve its batches.
-    let batch = format!("rqctl batch '{SCATTERED_DELETE}' --yes --batch-time 1h --pause 0s");
+    let batch = format!("rqctl batch '{SCATTERED_DELETE}' --yes --batch-time 1h --pause 1ms");
     cluster.desk.expect(&batch, 0, "14,000 rows of events deleted");
     cluster.await_write_on_every_node();
 }
@@ -195,8 +200,8 @@ fn status_names_the_cancel_when_another_program_takes_the_space() {
     (0..3).for_each(|number| cluster.leave_free(number, 300 * MB));
     cluster.await_write_on_every_node();
     // The entry has its budget before the disks fill. It then runs until it has written too much.
-    let slow = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 20000000)
-        INSERT INTO small SELECT zeroblob(50000000) FROM c WHERE i = 20000000";
+    let slow = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 8000000)
+        INSERT INTO small SELECT zeroblob(50000000) FROM c WHERE i = 8000000";
     thread::scope(|scope| {
         // The nodes report their disks every few seconds.
         thread::sleep(Duration::from_secs(3));

@@ -28,6 +28,8 @@ use crate::{entry::SpaceLimit, error::SqliteError, file::raw::RawPages, vfs::dis
 
 /// A statement journal of this size stays in memory.
 const JOURNAL_IN_MEMORY_BYTES: u64 = 64 << 10;
+/// The WAL leaves this fraction of the space beside the database to other files.
+const CHECKPOINT_MARGIN_DIVISOR: u64 = 4;
 
 unsafe extern "C" {
     fn rq_limit_space(database: *mut ffi::sqlite3, budget: i64) -> c_int;
@@ -67,11 +69,14 @@ impl SpaceLimits {
         Some(SqlError { kind: ErrorKind::Budget, message, origin: Origin::Write })
     }
 
-    /// Fails as a full disk does if a commit would leave no space for the next checkpoint, and an
-    /// earlier checkpoint would help. After such a commit, the WAL could never be emptied.
+    /// Fails as a full disk does if a commit would leave too little space for the next checkpoint,
+    /// and an earlier checkpoint would help. After such a commit, the WAL could never be emptied.
     pub(crate) fn check_checkpoint_fits(&self, writer: &Connection) -> Result<(), SqliteError> {
         let needed = SpaceCounter::of(writer).bytes_after_commit();
-        if self.own_capacity.is_none_or(|capacity| needed <= capacity) {
+        let Some(capacity) = self.own_capacity.filter(|_| needed > 0) else { return Ok(()) };
+        // The log and the history may grow before that checkpoint runs.
+        let margin = capacity.saturating_sub(database_bytes(writer)) / CHECKPOINT_MARGIN_DIVISOR;
+        if needed.saturating_add(margin) <= capacity {
             return Ok(());
         }
         disk_full::record_refused_write();

@@ -434,6 +434,11 @@ impl Log {
         self.inner.shared.lock().unflushed_bytes
     }
 
+    /// Keeps new segments from taking the last `bytes` of the free space, which another file needs.
+    pub fn leave_free(&self, bytes: u64) {
+        self.inner.preparer.leave_free(bytes);
+    }
+
     /// Checks whether a full disk has space again. Call this from time to time. With [`Execution::Inline`], queued
     /// operations are then executed.
     pub fn poll(&self) {

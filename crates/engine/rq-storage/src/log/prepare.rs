@@ -9,6 +9,8 @@
 //! the bytes written, so the file is then allocated instead. Both kinds of file read as zeros. If small appends
 //! follow after all, the flusher writes zeros ahead of them (`batch`).
 //!
+//! On a nearly full disk the segments are smaller, so that the log takes its space in small parts.
+//!
 //! A prepared file is complete and synced, and its name is durable, before it is handed to the flusher.
 
 use std::{
@@ -16,7 +18,7 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc, Condvar, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -39,6 +41,10 @@ const SYNCED_BYTES: u64 = 256 << 10;
 /// Records are large if a segment holds at most this many of them: from 64 KiB, by default.
 const LARGE_RECORDS_PER_SEGMENT: u64 = 256;
 
+/// A segment takes at most the available disk space divided by this, but at least the minimum.
+const AVAILABLE_PER_SEGMENT_BYTE: u64 = 8;
+const SEGMENT_BYTES_MIN: u64 = 256 << 10;
+
 /// A preallocated segment file, filled with zeros.
 #[derive(Debug)]
 pub(super) struct PreparedSegment {
@@ -56,6 +62,8 @@ pub(super) struct Preparer {
     files: Arc<dyn Files>,
     directory: PathBuf,
     segment_bytes: u64,
+    /// The free space that no new segment may take.
+    spared_bytes: AtomicU64,
     expects_large_records: AtomicBool,
     slot: Mutex<Slot>,
     changed: Condvar,
@@ -101,6 +109,7 @@ impl Preparer {
             files,
             directory,
             segment_bytes,
+            spared_bytes: AtomicU64::new(0),
             expects_large_records,
             slot,
             changed: Condvar::new(),
@@ -156,14 +165,31 @@ impl Preparer {
         }
     }
 
+    /// Sets the free space that no new segment may take.
+    pub(super) fn leave_free(&self, bytes: u64) {
+        self.spared_bytes.store(bytes, Ordering::Relaxed);
+    }
+
     /// Whether the file system reports space for this many bytes.
     pub(super) fn has_space(&self, bytes: u64) -> bool {
-        self.files.free_space(&self.directory).is_ok_and(|free| free >= bytes)
+        self.available_bytes().is_some_and(|available| available >= bytes)
+    }
+
+    /// The free space that the log may take, if the file system reports it.
+    fn available_bytes(&self) -> Option<u64> {
+        let free = self.files.free_space(&self.directory).ok()?;
+        Some(free.saturating_sub(self.spared_bytes.load(Ordering::Relaxed)))
+    }
+
+    /// The length of a segment that is created now.
+    fn next_length(&self) -> u64 {
+        let affordable = self.available_bytes().unwrap_or(u64::MAX) / AVAILABLE_PER_SEGMENT_BYTE;
+        segment::length_for(0, affordable.max(SEGMENT_BYTES_MIN).min(self.segment_bytes))
     }
 
     /// Retries preparing a segment that found no space, if there may be some now.
     pub(super) fn retry(&self) {
-        if self.next() != NextSegment::NoSpace || !self.has_space(self.segment_bytes) {
+        if self.next() != NextSegment::NoSpace || !self.has_space(self.next_length()) {
             return;
         }
         let mut slot = self.lock();
@@ -253,28 +279,25 @@ impl Preparer {
         if exists {
             self.files.remove(path).map_err(|error| Error::io("remove", path, error))?;
         }
+        let length = self.next_length();
+        if self.spared_bytes.load(Ordering::Relaxed) > 0 && !self.has_space(length) {
+            return Err(Error::io("create", path, io::ErrorKind::StorageFull.into()));
+        }
         let file = self.files.create(path).map_err(|error| Error::io("create", path, error))?;
 
         // If the allocation fails, writing the zeros either works or reports the cause.
-        let is_allocated = self.expects_large_records.load(Ordering::Relaxed)
-            && file.allocate(self.segment_bytes).is_ok();
-        let prepared = PreparedSegment {
-            number,
-            path: path.to_owned(),
-            file,
-            length: self.segment_bytes,
-            is_allocated,
-        };
-        let zeroed_bytes = if is_allocated { self.segment_bytes } else { 0 };
+        let is_allocated =
+            self.expects_large_records.load(Ordering::Relaxed) && file.allocate(length).is_ok();
+        let prepared =
+            PreparedSegment { number, path: path.to_owned(), file, length, is_allocated };
+        let zeroed_bytes = if is_allocated { length } else { 0 };
         // Report a failed sync as an ordinary error, not a fatal one: the file holds no records yet.
-        zero(&*prepared.file, path, zeroed_bytes, self.segment_bytes).map_err(
-            |error| match error {
-                Error::Io { operation, path, source } => {
-                    Error::io(operation, &path, io::Error::new(source.kind(), source))
-                }
-                other => other,
-            },
-        )?;
+        zero(&*prepared.file, path, zeroed_bytes, length).map_err(|error| match error {
+            Error::Io { operation, path, source } => {
+                Error::io(operation, &path, io::Error::new(source.kind(), source))
+            }
+            other => other,
+        })?;
         self.files
             .sync_directory(&self.directory)
             .map_err(|error| Error::io("sync", &self.directory, error))?;

@@ -73,6 +73,8 @@ pub(crate) struct Engine {
     pub(crate) opened_at: Option<u64>,
     /// The last entry up to that one that may have changed the database. Set once the log is open.
     pub(crate) last_change_at_opening: OnceLock<u64>,
+    /// Whether the last checkpoint has failed.
+    is_checkpoint_failing: AtomicBool,
     /// How many times the WAL file was found too large.
     checks: AtomicU64,
     /// The size of the WAL at the last check, in bytes.
@@ -135,6 +137,7 @@ impl Engine {
             wal,
             opened_at: opened.state.applied.filter(|_| opened.is_as_left).map(|id| id.index),
             last_change_at_opening: OnceLock::new(),
+            is_checkpoint_failing: AtomicBool::new(false),
             incoming_loads,
             commits,
             parking,
@@ -311,10 +314,15 @@ impl Engine {
     fn run_checkpoint(&self, growth_max: u64, file_bytes_max: u64) {
         let began = Instant::now();
         self.metrics.checkpoints.add(1);
-        if let Err(error) = self.checkpoint(growth_max, file_bytes_max) {
+        let result = self.checkpoint(growth_max, file_bytes_max);
+        let has_failed_before = self.is_checkpoint_failing.swap(result.is_err(), Ordering::Relaxed);
+        if let Err(error) = result {
             self.durability.record_failure(&error);
             self.metrics.checkpoint_errors.add(1);
-            tracing::warn!(component = "db-checkpoint", "checkpoint failed: {error}");
+            // A checkpoint is repeated many times a second, and the log may be on the full disk too.
+            if !has_failed_before {
+                tracing::warn!(component = "db-checkpoint", "checkpoint failed: {error}");
+            }
         }
         self.metrics.checkpoint_duration_ms.set(milliseconds(began.elapsed()));
     }

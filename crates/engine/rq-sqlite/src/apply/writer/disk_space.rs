@@ -19,8 +19,8 @@ impl Writer {
         self.session.space.cluster = limit;
     }
 
-    /// Sets how many bytes this node's database and WAL may take together. An entry that exceeds
-    /// them while the WAL is not empty fails as on a full disk.
+    /// Sets how many bytes this node's database and WAL may take together. An entry that comes
+    /// close to that while the WAL is not empty fails as on a full disk.
     pub fn set_capacity(&mut self, bytes: Option<u64>) {
         self.session.space.own_capacity = bytes;
     }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    FaultFiles, Log, LogOptions, Operation, OperationKind, RealFiles, Verdict,
+    FaultFiles, Log, LogOptions, LogSpace, Operation, OperationKind, RealFiles, Verdict,
     testing::{Hook, all, inline_options, ok, open_with, records},
 };
 
@@ -76,4 +76,28 @@ fn zeros_are_written_once_ahead_of_small_records_in_an_allocated_segment() {
     assert_eq!(fills.load(Ordering::Relaxed), 2, "the last two chunks of the third segment");
     drop(log);
     assert!(all(&open()) == [large, small].concat());
+}
+
+#[test]
+fn segments_are_smaller_on_a_full_disk_and_leave_the_space_that_another_file_needs() {
+    const MIB: u64 = 1 << 20;
+    let files = Arc::new(FaultFiles::new(Arc::new(Hook(|_: &Operation<'_>| Verdict::Proceed))));
+    files.set_free_space(Some(8 * MIB));
+    let directory = tempfile::tempdir().unwrap();
+    let options = LogOptions { segment_bytes: 16 * MIB, ..inline_options(1) };
+    let open = || open_with(&files, directory.path(), options.clone()).unwrap().0;
+    let log = open();
+    let written = records(1..30, 1, 100_000);
+    log.append(written[..15].to_vec(), ok()).unwrap();
+    assert_eq!((log.state().segments, log.state().bytes_on_disk), (2, 2 * MIB));
+
+    // The next segment is already prepared, but no other can follow.
+    log.leave_free(8 * MIB);
+    log.append(written[15..].to_vec(), ok()).unwrap();
+    assert_eq!(log.space_for(500_000), LogSpace::None);
+    log.leave_free(0);
+    log.poll();
+    assert_eq!(log.space_for(500_000), LogSpace::Enough);
+    drop(log);
+    assert_eq!(all(&open()), written);
 }

@@ -2,7 +2,7 @@
 //!
 //! | what | when | where |
 //! |---|---|---|
-//! | checkpoint | the WAL is beyond [`CHECKPOINT_WAL_BYTES`], or space can be reclaimed | a thread of its own |
+//! | checkpoint | the WAL is beyond [`CHECKPOINT_WAL_BYTES`] or too large for the disk, or space can be reclaimed | a thread of its own |
 //! | stop if the database or its WAL was removed | every [`CHECKPOINT_INTERVAL`] | the same thread |
 //! | free space, state of the log | every [`POLL_INTERVAL`] | another thread |
 //! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large for its limit or for the disk | a task |
@@ -41,6 +41,11 @@ use crate::{
 
 /// A checkpoint runs when the WAL is larger than this.
 const CHECKPOINT_WAL_BYTES: u64 = 16 * 1024 * 1024;
+/// On a nearly full disk, a checkpoint runs when the WAL is larger than the space beside the
+/// database divided by this, and its file is truncated when that is twice as large.
+const SPACE_PER_WAL_BYTE: u64 = 8;
+/// No checkpoint is due for a WAL smaller than this, however full the disk is.
+const CHECKPOINT_WAL_BYTES_MIN: u64 = 64 * 1024;
 /// How often the size of the WAL is checked.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(20);
 /// How often free space and the state of the log are checked.
@@ -96,9 +101,15 @@ impl CheckpointTask {
         if let Some(reason) = self.parts.lost_file() {
             return self.progress.set_stopped(reason);
         }
-        self.parts.checkpoint_if_due(self.limits.wal_bytes_max, CHECKPOINT_WAL_BYTES);
+        let capacity = self.progress.capacity().unwrap_or(u64::MAX);
+        let affordable =
+            capacity.saturating_sub(self.progress.database_bytes()) / SPACE_PER_WAL_BYTE;
+        let due = affordable.clamp(CHECKPOINT_WAL_BYTES_MIN, CHECKPOINT_WAL_BYTES);
+        self.parts.checkpoint_if_due(self.limits.wal_bytes_max, due);
         let wal_growth_max = self.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
-        self.parts.reclaim_space(wal_growth_max, self.progress.is_short_of_space());
+        let is_short_of_space = self.progress.is_short_of_space()
+            || (due < CHECKPOINT_WAL_BYTES && self.parts.wal_file_bytes() > 2 * due);
+        self.parts.reclaim_space(wal_growth_max, is_short_of_space);
         self.parts.truncate_if_requested(wal_growth_max);
         self.parts.close_idle_readers();
     }
@@ -119,6 +130,10 @@ impl DiskPoller {
     }
 
     fn poll_disk(&self) {
+        // The next checkpoint must be able to extend the database file, or the WAL stays forever.
+        let file_bytes = self.parts.wal.database_file_bytes();
+        let growth = self.progress.database_bytes().saturating_sub(file_bytes);
+        self.log.leave_free(growth.min(self.parts.wal_file_bytes()));
         self.log.poll();
         self.progress.set_log_waits_for_space(self.log.health() == Health::WaitingForSpace);
         self.parts.measure_disk(&self.progress);

@@ -10,6 +10,8 @@ use crate::state_machine::{apply::durability::Durability, history::History};
 /// Reads are cancelled only for this many attempts at an entry. If another process pins the WAL,
 /// cancelling more would not help.
 const CANCELLING_ATTEMPTS: u32 = 3;
+/// The unit in which the history gives up its space.
+const RELEASED_BYTES_MIN: u64 = 128 << 10;
 
 /// The efforts to free space for one entry.
 #[derive(Default)]
@@ -32,6 +34,9 @@ impl SpaceRecovery {
         self.attempts = self.attempts.saturating_add(1);
         if self.attempts > 1 {
             history.release_space(needed_bytes(entry, writer.database_bytes()));
+            // The history stays if it is too small for that. But most entries need far less than
+            // their budget, so each attempt also asks for twice as much as the last.
+            history.release_space(RELEASED_BYTES_MIN << self.attempts.min(32));
         }
         match writer.empty_wal(self.attempts <= CANCELLING_ATTEMPTS) {
             Ok(_) => {}
