@@ -41,6 +41,7 @@ pub(crate) fn suites() -> Vec<Suite> {
     isolated_suites![
         a_delete_that_does_not_fit_fails_and_runs_in_batches,
         a_vacuum_needs_the_space_on_every_voter,
+        a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again,
         the_runbook_frees_disks_that_the_application_has_filled,
         status_names_the_cancel_when_another_program_takes_the_space,
     ]
@@ -144,6 +145,26 @@ fn a_vacuum_needs_the_space_on_every_voter() {
     cluster.await_write_on_every_node();
 }
 
+fn a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again() {
+    let mut cluster = SmallCluster::start("4MiB");
+    cluster.leave_free(2, MB);
+    cluster.write("INSERT INTO events (payload) VALUES (zeroblob(30000000))");
+    let desk = &cluster.desk;
+    wait_until("n3 is stalled", || desk.run("rqctl status").1.contains("could not be applied"));
+    let batch = "timeout 100 rqctl batch 'DELETE FROM events WHERE id > 5000' --yes --max-lag 1ms";
+    desk.expect(batch, 0, "51,001 rows of events deleted");
+    desk.expect("timeout 100 rqctl shrink --yes", 6, "still large on node n3");
+
+    let mut stuck = cluster.nodes.pop().unwrap();
+    stuck.kill();
+    std::fs::remove_dir_all(stuck.directory()).unwrap();
+    let flags =
+        ["-node-id", "n3", "-limit-free-space", "4MiB", "-join", cluster.nodes[0].raft_addr()];
+    let replacement = cluster.disks[2].builder(&flags).start();
+    cluster.nodes.push(replacement);
+    cluster.await_write_on_every_node();
+}
+
 /// The commands of the runbook `full-disk` that follow its practice setup.
 fn runbook_commands() -> Vec<String> {
     let text = read("man/runbooks/full-disk.md");
@@ -154,12 +175,16 @@ fn runbook_commands() -> Vec<String> {
 
 fn the_runbook_frees_disks_that_the_application_has_filled() {
     let cluster = SmallCluster::start("4MiB");
-    for (number, free) in [12 * MB, 10 * MB, 11 * MB].into_iter().enumerate() {
-        cluster.leave_free(number, free);
+    for disk in &cluster.disks {
+        // The database and the log take about 95 MB.
+        wait_until("the disk is resized", || try_resize(disk, used_bytes(disk).max(110 * MB)));
+    }
+    for disk in &cluster.disks {
+        wait_until("the disks are equal", || try_resize(disk, 110 * MB));
     }
     let has_ended = AtomicBool::new(false);
     let (stored, refused) = (AtomicU64::new(0), AtomicU64::new(0));
-    let insert = r#"["INSERT INTO events (at, payload) VALUES (date(), zeroblob(20000))"]"#;
+    let insert = r#"["INSERT INTO events (at, payload) VALUES (date(), zeroblob(50000))"]"#;
     thread::scope(|scope| {
         let _ending = StopClientsOnDrop(&has_ended);
         scope.spawn(|| {

@@ -320,6 +320,13 @@ impl MemberStatus {
         Some(&self.impairments.iter().find(|impairment| impairment.refuses_writes())?.message)
     }
 
+    /// Whether it cannot store or apply log entries, as on a full disk.
+    pub fn is_stalled(&self) -> bool {
+        self.impairments.iter().any(|impairment| {
+            matches!(impairment.kind, ImpairmentKind::LogWaits | ImpairmentKind::ApplyStalled)
+        })
+    }
+
     /// The report that its database is damaged, if it has one.
     pub fn damage(&self) -> Option<&str> {
         let is_damage = |impairment: &&Impairment| impairment.kind == ImpairmentKind::Damaged;
