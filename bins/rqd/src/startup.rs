@@ -325,10 +325,14 @@ async fn serve_http(
     Ok((bound.serve(slot.clone()), slot))
 }
 
-/// Logs whether the data directory has been used before.
+/// Whether the data directory has been used before.
+fn has_state(config: &Config) -> bool {
+    config.data_directory.join("node.json").exists()
+}
+
 fn log_state(config: &Config) {
     let directory = &config.data_directory;
-    let state = if directory.join("node.json").exists() {
+    let state = if has_state(config) {
         "preexisting node state detected in"
     } else {
         "no preexisting node state detected in"

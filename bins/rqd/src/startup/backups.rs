@@ -9,14 +9,19 @@ use rq_node::{Compression, Content, CopyForm, Node};
 use serde_json::json;
 use tokio::{sync::watch, task::JoinHandle};
 
-use crate::config::Config;
+use crate::config::{Config, Forming};
 
 /// Reads the configuration, if there is one.
 ///
 /// # Errors
-/// The configuration is invalid; the message says why.
+/// The configuration is invalid; the message says why. An unusable directory stops only a new single
+/// node, because any other node may have data to serve.
 pub(crate) fn read(config: &Config) -> Result<Option<BackupConfig>, String> {
-    read_with(config, |text, variable| BackupConfig::read(text, variable))
+    if config.cluster.forming == Forming::Alone && !super::has_state(config) {
+        read_with(config, |text, variable| BackupConfig::read(text, variable))
+    } else {
+        read_with(config, |text, variable| BackupConfig::read_without_access(text, variable))
+    }
 }
 
 /// Like [`read`], with the function that parses the text.

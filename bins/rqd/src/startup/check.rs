@@ -8,7 +8,7 @@ use rq_security::{ClusterSecret, ServerTls};
 use super::{backups, changes, cluster, discovery, restore};
 use crate::config::Config;
 
-/// Returns all errors that would prevent a start, and logs the warnings.
+/// Returns all errors that would prevent the start of a new node, and logs the warnings.
 pub(crate) fn errors(config: &Config) -> Vec<String> {
     // Some clients can be created only inside a runtime.
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {

@@ -13,7 +13,7 @@
 //! | `timestamp` | both | `true` puts the time before each backup's name; the newest is restored |
 //! | `keep`, `keep_hourly`, `keep_daily`, `keep_weekly`, `keep_monthly`, `keep_yearly`, `keep_within` | backup | retention, as in [`Keep`]; default: keep all |
 //! | `verify` | backup | `true` runs SQLite's integrity check on each backup, then reads it back and compares |
-//! | `timeout` | restore | the timeout of the download; default: `"30s"` |
+//! | `timeout` | restore | the timeout of the whole download; by default, only a download that stalls for 30 s fails |
 //! | `continue_on_failure` | restore | `true` starts the node without data if the download fails |
 //!
 //! The keys of `sub` depend on `type`:
@@ -49,8 +49,8 @@ use crate::{destination::Destination, error::ConfigError, keep::Keep};
 /// The newest supported version of the files.
 const NEWEST_VERSION: i64 = 1;
 
-/// The default timeout of a download.
-const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// Unless it has a timeout of its own, a download fails after this long without progress.
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a failing request of a backup is retried. Its signature expires after a few minutes.
 const BACKUP_RETRY_TIMEOUT: Duration = Duration::from_secs(180);
@@ -102,8 +102,8 @@ pub struct BackupConfig {
 /// The configuration of the backup that a new cluster starts with (`-auto-restore`).
 #[derive(Debug)]
 pub struct RestoreConfig {
-    /// How long the download may take.
-    pub(crate) timeout: Duration,
+    /// How long the download may take; `None` for as long as it makes progress.
+    pub(crate) timeout: Option<Duration>,
     /// Whether to restore the newest timestamped backup.
     pub(crate) timestamp: bool,
     /// Where the backup is stored.
@@ -242,11 +242,23 @@ impl BackupConfig {
         Self::parse(text, variable, Destination::writable_directory)
     }
 
-    /// Like [`Self::read`], but neither creates nor writes to a local directory.
+    /// Like [`Self::read`], but checks the access to a local directory without creating anything.
+    ///
+    /// # Errors
+    /// The configuration is invalid, or the directory is not writable.
+    pub fn check(
+        text: &str,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<Self, ConfigError> {
+        Self::parse(text, variable, Destination::permitted_directory)
+    }
+
+    /// Like [`Self::read`], but does not access a local directory. [`Backups`](crate::Backups)
+    /// creates the directory, and reports a failure in its status.
     ///
     /// # Errors
     /// The configuration is invalid.
-    pub fn check(
+    pub fn read_without_access(
         text: &str,
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, ConfigError> {
@@ -341,15 +353,21 @@ impl RestoreConfig {
         let Parsed { value: keys, mut unknown_keys } =
             document.read::<RestoreKeys>()?.allowing(UNUSED_KEYS);
         check_version(keys.version)?;
-        let timeout = keys.timeout.map_or(Some(DOWNLOAD_TIMEOUT), GoDuration::positive);
-        let timeout = timeout.ok_or(ConfigError::Interval("timeout"))?;
+        let timeout =
+            keys.timeout.map(|time| time.positive().ok_or(ConfigError::Interval("timeout")));
+        let timeout = timeout.transpose()?;
         let store = match keys.kind.as_str() {
             "file" => {
                 let DirectoryKeys { dir, name } = read_sub(&document, &mut unknown_keys)?;
                 Destination::directory(&dir, name)?
             }
             // A third, so that the store's own error arrives before the overall timeout.
-            kind => object_store(kind, &document, &mut unknown_keys, timeout / 3)?,
+            kind => object_store(
+                kind,
+                &document,
+                &mut unknown_keys,
+                timeout.unwrap_or(STALL_TIMEOUT) / 3,
+            )?,
         };
         let RestoreKeys { timestamp, continue_on_failure, .. } = keys;
         let identities = Identities::default();

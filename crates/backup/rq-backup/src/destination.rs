@@ -6,6 +6,7 @@ use std::{
     collections::HashSet,
     fmt,
     fs::DirBuilder,
+    io,
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     time::Duration,
@@ -13,7 +14,8 @@ use std::{
 
 use jiff::Timestamp;
 use rq_blob::{
-    AtomicFile, Blob, BlobStore, Provider, TemporaryName, Upload, UploadOptions, codec::Digest,
+    AtomicFile, Blob, BlobStore, Provider, TemporaryName, Upload, UploadOptions, check_writable,
+    codec::Digest,
 };
 use serde::{Deserialize, Serialize};
 
@@ -122,9 +124,18 @@ impl Destination {
         let destination = Self::directory(directory, name)?;
         let path = Path::new(directory);
         let probe = |()| AtomicFile::create(&path.join(&destination.name), TemporaryName::Upload);
-        match DirBuilder::new().recursive(true).mode(0o755).create(path).and_then(probe) {
+        match create_directory(path).and_then(probe) {
             Ok(_) => Ok(destination),
             Err(source) => Err(ConfigError::Folder { path: path.to_owned(), source }),
+        }
+    }
+
+    /// Like [`writable_directory`](Self::writable_directory), but creates nothing.
+    pub(crate) fn permitted_directory(directory: &str, name: String) -> Result<Self, ConfigError> {
+        let destination = Self::directory(directory, name)?;
+        match check_writable(Path::new(directory)) {
+            Ok(()) => Ok(destination),
+            Err(source) => Err(ConfigError::Folder { path: directory.into(), source }),
         }
     }
 
@@ -225,8 +236,17 @@ impl Destination {
         stored
     }
 
-    /// See [`BlobStore::check_access`].
+    /// See [`BlobStore::check_access`]. A local directory is created, and must be writable.
     pub(crate) async fn check_access(&self) -> Result<(), rq_blob::Error> {
+        if let Some(directory) = self.store.blob(&self.name)?.local_path().and_then(Path::parent) {
+            // A network share may not respond.
+            let path = directory.to_owned();
+            let checking = tokio::task::spawn_blocking(move || {
+                create_directory(&path).and_then(|()| check_writable(&path))
+            });
+            let checked = checking.await.unwrap_or_else(|panic| Err(io::Error::other(panic)));
+            return checked.map_err(rq_blob::Error::file(directory));
+        }
         self.store.child(name::split(&self.name).0)?.check_access().await
     }
 
@@ -290,6 +310,10 @@ impl Destination {
         }
         Ok(names.pop())
     }
+}
+
+fn create_directory(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o755).create(path)
 }
 
 /// Commits even during a shutdown, so that the file and its description stay consistent. A single

@@ -76,6 +76,11 @@ pub enum Error {
     /// The download timed out.
     #[error("timed out after {0:?}; raise \"timeout\" in the -auto-restore file")]
     Timeout(std::time::Duration),
+    /// The download has stopped making progress.
+    #[error(
+        "the store has sent nothing for {0:?}; check the store, or set a longer \"timeout\" in the -auto-restore file"
+    )]
+    Stalled(std::time::Duration),
     /// The key for the download is missing or wrong.
     #[error("{0}")]
     Key(rq_blob::encryption::DecryptError),

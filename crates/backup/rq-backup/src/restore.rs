@@ -4,6 +4,7 @@ use std::{
     fs::File,
     io::{self, ErrorKind, Read as _},
     path::Path,
+    time::Duration,
 };
 
 use futures_util::StreamExt as _;
@@ -12,11 +13,20 @@ use rq_blob::{
     encryption::{self, DecryptError, Identities},
 };
 use tempfile::NamedTempFile;
-use tokio::io::AsyncWriteExt as _;
+use tokio::{
+    io::AsyncWriteExt as _,
+    time::{Instant, sleep},
+};
 
 use crate::{
-    SQLITE_MAGIC, SourceError, SourceFile, config::RestoreConfig, error::Error, is_sql_dump,
+    SQLITE_MAGIC, SourceError, SourceFile,
+    config::{RestoreConfig, STALL_TIMEOUT},
+    error::Error,
+    is_sql_dump,
 };
+
+/// How often the progress of a download is checked.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of a download.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,8 +48,10 @@ pub async fn download(config: &RestoreConfig, path: &Path) -> Result<Downloaded,
         file.map_err(Error::file(directory))
     };
     let (downloaded, uncompressed) = (temporary()?, temporary()?);
-    let fetched = tokio::time::timeout(config.timeout, fetch(config, &downloaded));
-    let fetched = fetched.await.map_err(|_| Error::Timeout(config.timeout))?;
+    let fetched = tokio::select! {
+        fetched = fetch(config, &downloaded) => fetched,
+        error = expiry(config.timeout, downloaded.as_file()) => return Err(error),
+    };
     if let Err(Error::Store(error)) = &fetched
         && (error.is_missing() || matches!(error, rq_blob::Error::File { .. }))
         && let Some(replica) = config.store.find_old_litestream().await
@@ -61,6 +73,23 @@ pub async fn download(config: &RestoreConfig, path: &Path) -> Result<Downloaded,
     let is_sql_dump = is_sql_dump(&read_head(file.path()).map_err(Error::file(path))?);
     file.persist(path).map_err(|error| error.error).map_err(Error::file(path))?;
     Ok(Downloaded { bytes, is_sql_dump })
+}
+
+/// Returns when the download into `file` has exceeded its timeout, or without one, when it stalls.
+async fn expiry(timeout: Option<Duration>, file: &File) -> Error {
+    if let Some(timeout) = timeout {
+        sleep(timeout).await;
+        return Error::Timeout(timeout);
+    }
+    let (mut known_bytes, mut last_progress) = (0, Instant::now());
+    while last_progress.elapsed() < STALL_TIMEOUT {
+        sleep(PROGRESS_INTERVAL).await;
+        let bytes = file.metadata().map_or(known_bytes, |metadata| metadata.len());
+        if bytes != known_bytes {
+            (known_bytes, last_progress) = (bytes, Instant::now());
+        }
+    }
+    Error::Stalled(STALL_TIMEOUT)
 }
 
 async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<u64, Error> {
@@ -121,4 +150,35 @@ fn read_head(path: &Path) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
     File::open(path)?.take(crate::DUMP_PROBE_BYTES as u64).read_to_end(&mut head)?;
     Ok(head)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn by_default_only_a_download_that_stalls_times_out() {
+        for (key, seconds, message) in
+            [("", 120, "has sent nothing for 30s"), (r#""timeout": "45s","#, 45, "after 45s")]
+        {
+            let text = format!(r#"{{{key} "type": "file", "sub": {{"dir": "/a", "name": "b"}}}}"#);
+            let timeout = RestoreConfig::read(&text, |_| None).unwrap().timeout;
+            let (file, start) = (tempfile::tempfile().unwrap(), Instant::now());
+            let slow_download = async {
+                for _ in 0..4 {
+                    sleep(Duration::from_millis(22_400)).await;
+                    (&file).write_all(b"chunk").unwrap();
+                }
+                std::future::pending().await
+            };
+            let error = tokio::select! {
+                error = expiry(timeout, &file) => error,
+                never = slow_download => never,
+            };
+            assert!(error.to_string().contains(message), "{error}");
+            assert_eq!(start.elapsed().as_secs(), seconds);
+        }
+    }
 }

@@ -44,7 +44,7 @@ pub use cloud::settings::{
 };
 pub use durability::sync_file;
 pub use error::{Error, OpenError};
-pub use local::create_parents;
+pub use local::{check_writable, create_parents};
 pub use store::BlobStore;
 pub use unknown_data::UnknownData;
 pub use upload::{Upload, UploadOptions};

@@ -47,7 +47,7 @@ pub(crate) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 }
 
 /// Checks that this process may create files in a directory, or may create that directory.
-pub(crate) fn check_writable(directory: &Path) -> io::Result<()> {
+pub fn check_writable(directory: &Path) -> io::Result<()> {
     for ancestor in std::path::absolute(directory)?.ancestors() {
         let access = rustix::fs::access(ancestor, Access::WRITE_OK | Access::EXEC_OK);
         if optional(access.map_err(io::Error::from))?.is_some() {
