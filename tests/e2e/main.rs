@@ -206,6 +206,9 @@ mod other_programs;
 /// Failures and skipped work that the tools must report.
 mod reporting;
 
+/// Starting a node while its store of backups fails.
+mod failing_stores;
+
 /// Manual and scheduled backups with `rqctl`.
 mod backups;
 

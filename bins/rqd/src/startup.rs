@@ -162,14 +162,14 @@ async fn serve(
     let restore = tokio::select! {
         // With nothing to fetch, a signal that has come meanwhile is an ordinary stop.
         biased;
-        fetched = running.fetch(restore, &slot) => fetched,
+        fetched = running.prepare_data(restore, &slot) => fetched,
         () = signals.first() => Err("stopped by a signal while downloading a backup".to_owned()),
     };
     let forming = set_aside.forming(&running.config.cluster.forming);
     let mut restoring = None;
     let mut outcome = match (restore, forming) {
         (Ok(restore), Ok(forming)) => {
-            restoring = restore.map(|restore| tokio::spawn(restore.run(running.node.clone())));
+            restoring = restore.map(|restore| tokio::spawn(restore));
             let (RunningNode { node, config, users, .. }, source) = (&running, discovery.as_ref());
             let forming = cluster::form(node, config, &forming, source, users, &mut signals);
             Box::pin(supervisor.while_forming(forming)).await
@@ -224,21 +224,15 @@ struct RunningNode {
 }
 
 impl RunningNode {
-    /// Opens the archive to follow, or downloads the initial database, if either is configured.
-    async fn fetch(
+    /// Opens the archive to follow, or prepares the initial database, if either is configured.
+    async fn prepare_data(
         &self,
         backup: Option<RestoreConfig>,
         slot: &NodeSlot,
-    ) -> Result<Option<restore::Restore>, String> {
+    ) -> Result<Option<restore::RestoreTask>, String> {
         let Self { config, node, .. } = self;
         follow::start(config, node, slot).await?;
-        match &config.archive.restore {
-            Some(archive) => restore::from_archive(archive, config, node).await,
-            None => {
-                restore::remove_interrupted(node);
-                restore::fetch(backup, node, slot).await
-            }
-        }
+        restore::prepare(backup, config, node, slot).await
     }
 
     /// Shuts down Raft when the node is removed from its cluster, if so configured.

@@ -1,7 +1,11 @@
 //! Restores the backup that a new cluster starts with (`-auto-restore`, `-restore-from`).
+//!
+//! An empty node that has peers joins them first, so that a replacement never depends on the store.
+//! It downloads the backup only if the cluster turns out to be empty too.
 
-use std::{env, error::Error, fs, time::Duration};
+use std::{env, error::Error, fs, pin::pin, time::Duration};
 
+use futures_util::future::BoxFuture;
 use rq_archive::{Archive, Catalog, Pace};
 use rq_backup::RestoreConfig;
 use rq_http::NodeSlot;
@@ -9,16 +13,19 @@ use rq_node::{Node, Predecessor, RecoveryBase, ReplacementError, ScratchFile};
 use serde_json::json;
 
 use super::ErrorChain;
-use crate::config::Config;
+use crate::config::{Config, Forming};
 
-/// How often a node that refuses to restore checks whether its cluster needs the restore.
+/// How often an empty node checks whether its cluster needs the restore.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long such a node waits to catch up before it checks again.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The part of a restore that runs while the node forms or joins its cluster. An error stops the node.
+pub(super) type RestoreTask = BoxFuture<'static, Result<(), String>>;
+
 /// A downloaded backup, to be restored once this node is the leader.
-pub(super) struct Restore {
+struct Restore {
     /// Why it must not be restored automatically.
     objection: Option<String>,
     file: ScratchFile,
@@ -62,13 +69,98 @@ pub(super) fn expect(config: &Config, node: &Node) {
     node.set_awaits_initial_database(is_wanted && node.is_untouched().unwrap_or(true));
 }
 
+/// Does what must precede the forming of the cluster, and returns the rest of the restore.
+///
+/// # Errors
+/// A new single node cannot fetch its backup. It has then not formed a cluster.
+pub(super) async fn prepare(
+    backup: Option<RestoreConfig>,
+    config: &Config,
+    node: &Node,
+    slot: &NodeSlot,
+) -> Result<Option<RestoreTask>, String> {
+    let is_wanted = backup.is_some() || config.archive.restore.is_some();
+    // A member may have data that it has not applied yet.
+    let may_have_cluster = config.cluster.forming != Forming::Alone || !node.members().is_empty();
+    let (config, slot, downloader) = (config.clone(), slot.clone(), node.clone());
+    let download = async move {
+        if let Some(archive) = &config.archive.restore {
+            return from_archive(archive, &config, &downloader).await;
+        }
+        remove_interrupted(&downloader);
+        fetch(backup, &downloader, &slot).await
+    };
+    if is_wanted && may_have_cluster && !has_data(node) {
+        node.set_fetches_initial_database(true);
+        return Ok(Some(Box::pin(restore_unless_peers_have_data(download, node.clone()))));
+    }
+    let Some(restore) = Box::pin(download).await? else { return Ok(None) };
+    Ok(Some(Box::pin(restore.run(node.clone()))))
+}
+
+/// Waits for the cluster, and starts the `download` only if the cluster has no data.
+async fn restore_unless_peers_have_data(
+    download: impl Future<Output = Result<Option<Restore>, String>>,
+    node: Node,
+) -> Result<(), String> {
+    let mut download = pin!(download);
+    // Only a node that has caught up with a leader knows that the cluster is empty.
+    while !has_data(&node) && node.sync(SYNC_TIMEOUT).await.is_err() {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    if has_data(&node) {
+        remove_interrupted(&node);
+        skip_restore(&node);
+        return Ok(());
+    }
+    let data_arrives = async {
+        while !has_data(&node) {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    let downloaded = tokio::select! {
+        downloaded = &mut download => downloaded,
+        () = data_arrives => {
+            // Another node has restored the backup. This node serves at once, but a thread may
+            // still be writing the files of its download.
+            skip_restore(&node);
+            drop(download.await);
+            remove_interrupted(&node);
+            return Ok(());
+        }
+    };
+    node.set_fetches_initial_database(false);
+    match downloaded {
+        Ok(Some(restore)) => restore.run(node).await,
+        Ok(None) => Ok(()),
+        Err(reason) => {
+            // The leader may succeed, and needs this node for its quorum.
+            if !node.is_leader() {
+                tracing::warn!("{reason}; waiting for the leader to restore the database");
+            }
+            if must_restore(&node).await { Err(reason) } else { Ok(()) }
+        }
+    }
+}
+
+/// Whether the database is known to have been written. It is unreadable while it is being replaced.
+fn has_data(node: &Node) -> bool {
+    !node.is_untouched().unwrap_or(true)
+}
+
+fn skip_restore(node: &Node) {
+    tracing::info!("the cluster has data: auto-restore is skipped");
+    node.set_awaits_initial_database(false);
+    node.set_fetches_initial_database(false);
+}
+
 /// Unlike `scratch/`, this directory survives a restart, so that an interrupted restore resumes.
 fn restoring(node: &Node) -> std::path::PathBuf {
     node.status().directory.join("restoring")
 }
 
 /// Removes what an interrupted restore has fetched.
-pub(super) fn remove_interrupted(node: &Node) {
+fn remove_interrupted(node: &Node) {
     let directory = restoring(node);
     // Releases up to 0.6.0 used the last two names.
     let names = [
@@ -88,7 +180,7 @@ pub(super) fn remove_interrupted(node: &Node) {
 ///
 /// # Errors
 /// The point cannot be restored.
-pub(super) async fn from_archive(
+async fn from_archive(
     archive: &Archive,
     config: &Config,
     node: &Node,
@@ -157,7 +249,7 @@ pub(super) async fn from_archive(
 ///
 /// # Errors
 /// The backup cannot be fetched or is not a database.
-pub(super) async fn fetch(
+async fn fetch(
     config: Option<RestoreConfig>,
     node: &Node,
     slot: &NodeSlot,
@@ -249,9 +341,12 @@ impl Restore {
     /// # Errors
     /// The backup is unusable. Continuing would let applications write to an empty database, which would then be backed
     /// up.
-    pub(super) async fn run(self, node: Node) -> Result<(), String> {
+    async fn run(self, node: Node) -> Result<(), String> {
         if let Some(objection) = self.objection {
-            return refuse_if_needed(&node, &objection).await;
+            if must_restore(&node).await {
+                return Err(format!("refusing to restore: {objection}"));
+            }
+            return Ok(());
         }
         // The load reports a file that cannot be read.
         for missing in rq_node::missing_in_schema(self.file.path()).unwrap_or_default() {
@@ -288,18 +383,17 @@ impl Restore {
     }
 }
 
-/// Fails once this node would have to restore. A node that joins a cluster with data needs no restore, and keeps running.
-async fn refuse_if_needed(node: &Node, objection: &str) -> Result<(), String> {
+/// Returns true once this node leads an empty cluster, or false once the cluster has data.
+async fn must_restore(node: &Node) -> bool {
     loop {
         // A new leader may not have applied the entries of earlier terms yet.
         let is_current_leader = node.is_leader() && node.sync(SYNC_TIMEOUT).await.is_ok();
-        if !node.is_untouched().unwrap_or(true) {
-            tracing::info!("the cluster has data: auto-restore is skipped");
-            node.set_awaits_initial_database(false);
-            return Ok(());
+        if has_data(node) {
+            skip_restore(node);
+            return false;
         }
         if is_current_leader {
-            return Err(format!("refusing to restore: {objection}"));
+            return true;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -113,6 +113,11 @@ impl Node {
         self.inner().serving.writes.awaits_initial_database.store(awaits, Ordering::Relaxed);
     }
 
+    /// Whether this node is not ready even as a follower, because the initial database is being fetched.
+    pub fn set_fetches_initial_database(&self, fetches: bool) {
+        self.inner().serving.writes.fetches_initial_database.store(fetches, Ordering::Relaxed);
+    }
+
     /// Replaces the database with a SQLite file as soon as this node is the leader, unless the database has data by
     /// then. Returns whether it did. After an error, the node accepts no writes.
     ///

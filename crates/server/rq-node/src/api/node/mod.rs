@@ -190,6 +190,7 @@ impl Inner {
         view.leader.is_some()
             && !view.pending
             && !(view.leads && self.serving.writes.awaits_initial_database.load(Ordering::Relaxed))
+            && !self.serving.writes.fetches_initial_database.load(Ordering::Relaxed)
             && self.has_caught_up(&view)
             // The repeated copies during an upgrade must not take a node out of service.
 && (self.state.progress.awaits_copy() || !self.replication.receiver.is_needed(self.state.progress.applied().index))

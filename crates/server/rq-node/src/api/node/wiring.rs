@@ -142,6 +142,7 @@ impl LowerLayers {
             )),
             kind: KindCache::new(state.engine.readers.clone()),
             awaits_initial_database: AtomicBool::new(false),
+            fetches_initial_database: AtomicBool::new(false),
             shapes: Arc::new(Shapes::new(base.options.slow_statement)),
             base: Arc::clone(base),
             state: Arc::clone(state),

@@ -1,0 +1,85 @@
+//! A store that fails is reported, and never keeps a node from serving the cluster's data.
+
+use std::{fs, net::TcpListener, time::Duration};
+
+use rq_tests::{Node, wait_until};
+use serde_json::json;
+
+use crate::desk::Desk;
+
+fn file_store(desk: &Desk, directory: &str) -> String {
+    let sub = json!({ "dir": desk.path(directory), "name": "db" });
+    json!({ "type": "file", "interval": "100ms", "sub": sub }).to_string()
+}
+
+#[test]
+fn a_replacement_joins_without_asking_the_store() {
+    let store = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", store.local_addr().unwrap());
+    let (key, secret, region) = ("key", "secret", "us-east-1");
+    let archive = json!({
+        "url": "s3://bucket/prod", "endpoint": endpoint,
+        "access_key_id": key, "secret_access_key": secret, "region": region,
+    });
+    let backup = json!({ "type": "s3", "sub": {
+        "bucket": "bucket", "path": "db", "endpoint": endpoint, "force_path_style": true,
+        "access_key_id": key, "secret_access_key": secret, "region": region,
+    } });
+    for (flag, source) in [("-restore-from", archive), ("-auto-restore", backup)] {
+        let leader = Node::start();
+        leader.execute(r#"["CREATE TABLE notes AS SELECT 'hello' AS text"]"#);
+        let flags =
+            [flag, &source.to_string(), "-join", leader.raft_addr(), "-bootstrap-expect", "2"];
+        let replacement = Node::builder().flags(flags).start();
+        assert_eq!(replacement.value("SELECT text FROM notes"), "hello");
+    }
+    store.set_nonblocking(true).unwrap();
+    store.accept().unwrap_err();
+}
+
+#[test]
+fn an_empty_cluster_never_starts_without_its_backup() {
+    let desk = Desk::new();
+    let addresses = [rq_tests::free_addresses(), rq_tests::free_addresses()];
+    let peers = addresses.each_ref().map(|(_, raft)| raft.as_str()).join(",");
+    let backup = file_store(&desk, "missing");
+    let nodes = addresses.map(|(http, raft)| {
+        let flags = ["-auto-restore", &backup, "-bootstrap-expect", "2", "-join", &peers];
+        Node::builder().addresses(&http, &raft).flags(flags).errors_expected().spawn()
+    });
+    let has_stopped = |node: &Node| node.log().contains("rqlite server stopped");
+    wait_until("the leader stops", || nodes.iter().any(has_stopped));
+    let mut leader = nodes.into_iter().find(has_stopped).unwrap();
+    assert_eq!(leader.process().wait(Duration::from_secs(60)).code(), Some(1));
+    assert!(leader.log().contains("failed to download auto-restore file"), "{}", leader.log());
+}
+
+#[test]
+fn a_node_with_data_starts_without_its_backup_directory() {
+    let mut desk = Desk::new();
+    let config = file_store(&desk, "share/backups");
+    let mut node = Node::builder().flags(["-auto-backup", &config]).errors_expected().start();
+    node.execute(r#"["CREATE TABLE notes AS SELECT 'hello' AS text"]"#);
+    let check = format!("rqd -check -auto-backup '{config}' data");
+    desk.ok(&check);
+    node.stop();
+
+    // Unlike permissions, a file in place of the directory also stops root.
+    desk.ok("rm -r share; touch share");
+    desk.expect(&check, 1, "is not writable");
+    desk.expect(&check.replace("-check", ""), 1, "is not writable");
+    node.restart();
+    assert_eq!(node.value("SELECT text FROM notes"), "hello");
+    desk.connect(&node);
+    wait_until("the failure is reported", || {
+        desk.run("rqctl status").1.contains("Not a directory")
+    });
+    let joined =
+        Node::builder().flags(["-auto-backup", &config, "-join", node.raft_addr()]).start();
+    wait_until("a follower reports the failure", || {
+        joined.get("/status?key=auto_backups").json()["access_error"].is_string()
+    });
+
+    fs::remove_file(desk.path("share")).unwrap();
+    wait_until("the backups continue", || desk.path("share/backups/db").exists());
+}
