@@ -41,6 +41,10 @@ pub(super) fn a_command_cannot_connect_to_the_cluster() {
         assert_fails(rehearse("-- sh tool"), "not permitted to connect to the ports");
         assert!(!rehearse(&format!("-- {fetching}")).unwrap().contains("not confined"));
         assert_fails(rehearse(&format!("--offline -- {fetching}")), "any port but the copy's");
+        for arguments in ["-- env A=1 sh tool migrate snap", "--offline -- sh tool -dir sql/docker"]
+        {
+            assert_fails(rehearse(arguments), "not permitted to connect");
+        }
         assert_fails(rehearse("--offline -- rqsh -c 'DELETE FROM t'"), "t lost 1 row");
     }
     assert_eq!(node.value(COUNT), 1);

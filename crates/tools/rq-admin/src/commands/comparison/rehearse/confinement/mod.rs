@@ -8,6 +8,8 @@ mod mounts;
 #[cfg(target_os = "linux")]
 mod network;
 mod outcome;
+#[cfg(target_os = "linux")]
+mod programs;
 
 use std::{
     io,

@@ -8,7 +8,7 @@ use landlock::{
 };
 use rustix::thread::{CapabilitySet, capabilities};
 
-use super::outcome::Confinement;
+use super::{outcome::Confinement, programs::program_names};
 use crate::commands::comparison::rehearse::setup::{ClusterSetup, Reach};
 
 /// Tools download their packages from these ports.
@@ -16,11 +16,6 @@ const WEB_PORTS: [u16; 2] = [80, 443];
 
 /// Programs that gain privileges, which Landlock forbids.
 const PRIVILEGED_PROGRAMS: [&str; 6] = ["sudo", "su", "doas", "pkexec", "podman", "snap"];
-
-/// Programs whose arguments are another command.
-const LAUNCHERS: [&str; 7] = ["env", "flock", "nice", "nohup", "time", "timeout", "xargs"];
-
-const SHELLS: [&str; 4] = ["sh", "bash", "dash", "zsh"];
 
 /// Programs that have a server start the real command, which then inherits no restriction.
 const REMOTE_PROGRAMS: [&str; 6] =
@@ -40,8 +35,10 @@ pub(super) fn confine(
             .gaps
             .push(format!("whatever {program} starts can reach the real cluster and its mounts"));
     }
-    let mut privileged = privileged_program(&names);
-    if !is_administrator && names.contains(&"rqctl") && names.contains(&"mount") {
+    let mut privileged = names.iter().copied().find(|name| PRIVILEGED_PROGRAMS.contains(name));
+    let has_mount =
+        words.iter().flat_map(|word| word.split_whitespace()).any(|word| word == "mount");
+    if !is_administrator && names.contains(&"rqctl") && has_mount {
         privileged = privileged.or(Some("fusermount3"));
     }
     if let Some(program) = privileged {
@@ -81,44 +78,6 @@ pub(super) fn confine(
     ));
 }
 
-/// The words that may name a program, also inside the script of `sh -c`.
-fn program_names(words: &[String]) -> Vec<&str> {
-    let mut names = Vec::new();
-    let mut has_shell = false;
-    for word in words {
-        // The arguments of other programs are not split, because they may be SQL.
-        let is_script = has_shell;
-        let is_separator =
-            |letter: char| is_script && (letter.is_whitespace() || ";&|(".contains(letter));
-        for part in word.split(is_separator) {
-            let name = part.rsplit('/').next().unwrap_or(part);
-            has_shell |= SHELLS.contains(&name);
-            names.push(name);
-        }
-    }
-    names
-}
-
-/// Finds a program that gains privileges. A tool's argument, such as an application or environment
-/// named `snap` or `podman`, must not turn the confinement off.
-fn privileged_program<'a>(names: &[&'a str]) -> Option<&'a str> {
-    let mut is_launched = false;
-    let mut previous = "--";
-    for name in names.iter().copied() {
-        let starts_command = previous == "--";
-        let is_option_value =
-            !starts_command && previous.starts_with("--") && !previous.contains('=');
-        let may_be_program = starts_command || (is_launched && !is_option_value);
-        if name == "sudo" || (may_be_program && PRIVILEGED_PROGRAMS.contains(&name)) {
-            return Some(name);
-        }
-        let starts_script = SHELLS.contains(&previous) && name.starts_with('-');
-        is_launched |= starts_script || (starts_command && LAUNCHERS.contains(&name));
-        previous = name;
-    }
-    None
-}
-
 fn cluster_ports(setup: &ClusterSetup) -> BTreeSet<u16> {
     let addresses = setup.addresses.iter().chain(&setup.listening_addresses);
     addresses.filter_map(|address| address.rsplit_once(':')?.1.parse().ok()).collect()
@@ -142,24 +101,6 @@ fn allow_only(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_argument_of_a_tool_is_no_privileged_program() {
-        for (line, expected) in [
-            ("python manage.py migrate snap", None),
-            ("sh migrate.sh podman", None),
-            ("goose -dir migrations/su up", None),
-            ("env A=1 knex migrate:latest --env podman", None),
-            ("/usr/bin/podman run tool", Some("podman")),
-            ("timeout 60 doas tool", Some("doas")),
-            ("dotenv -- snap run tool", Some("snap")),
-            ("sh -ec true;su app", Some("su")),
-            ("uv run sudo tool", Some("sudo")),
-        ] {
-            let words: Vec<_> = line.split(' ').map(str::to_owned).collect();
-            assert_eq!(privileged_program(&program_names(&words)), expected, "{line}");
-        }
-    }
 
     #[test]
     fn a_cluster_on_a_web_port_is_a_gap_unless_the_command_is_offline() {
