@@ -2980,6 +2980,7 @@ module completions {
     --from: path              # Copy this backup or archive instead of the cluster's current database
     --at: string              # Copy the state at this time, from --from or else from the cluster's archive
     --strict                  # Fail on any loss or breakage, and not only on lost rows
+    --expect-change           # Fail if the migration changes nothing, as when a tool gives up at a question
     --rows                    # Show each row that differs
     --allow-loss: string      # Accept the findings on this table, TABLE.COLUMN, index, trigger, view or constraint, or one kind of them, like users.fax:not-null; may be repeated
     --fk                      # Enforce foreign keys, as rqd -fk does [default: as in the cluster]

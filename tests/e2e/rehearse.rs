@@ -187,3 +187,69 @@ fn a_tool_is_kept_from_the_cluster_or_else_reported() {
     assert!(output.contains("REAL cluster changed") && !output.contains("No diff"), "{output}");
     desk.expect(after(&output, "for details, run: "), 0, "ALTER TABLE author DROP name");
 }
+
+#[test]
+fn a_command_that_changes_nothing_is_not_called_passed() {
+    let (_node, desk) = library();
+    let reading = "-- rqsh -c 'SELECT sql FROM sqlite_schema'";
+    let verdict = "Verdict: nothing was rehearsed";
+    let output = desk.expect(&format!("rqctl rehearse --strict {reading}"), 0, verdict);
+    let expecting = format!("rqctl rehearse {}", after(&output, "in this case, add "));
+    desk.expect(&format!("{expecting} {reading}"), 3, "nothing was rehearsed");
+    desk.expect(
+        &format!("echo 'DELETE FROM book WHERE 0' | {expecting}"),
+        3,
+        "nothing was rehearsed",
+    );
+    desk.expect(&format!("{expecting} -- rqsh -c 'CREATE TABLE new (a)'"), 0, "Verdict: passed");
+}
+
+#[test]
+fn the_file_of_a_tool_is_also_run_as_that_tool_would() {
+    let (_node, desk) = library();
+    let write = |up: &str, sql: &str| {
+        fs::write(desk.path("m.sql"), format!("{up}\n{sql};\n")).unwrap();
+    };
+    let tidy = "PRAGMA foreign_keys = OFF; CREATE TABLE kept AS SELECT * FROM author;
+        DELETE FROM author; INSERT INTO author SELECT * FROM kept; DROP TABLE kept";
+    let loss = "With its migration tool: book lost 2 rows";
+    for up in ["-- +goose Up", "-- migrate:up", "-- +migrate Up"] {
+        write(up, tidy);
+        desk.expect("rqctl rehearse --strict m.sql", 8, loss);
+    }
+    desk.expect("rqctl rehearse --strict < m.sql", 8, loss);
+    desk.expect("echo .read m.sql | rqctl rehearse", 0, "name its file as an argument");
+    desk.expect(
+        "rqctl rehearse m.sql",
+        0,
+        "with its migration tool, so it would fail with --strict",
+    );
+    let report: Value =
+        serde_json::from_str(&desk.ok("rqctl rehearse m.sql -o json 2>/dev/null")).unwrap();
+    assert_eq!(report["lost_rows"], json!({}));
+    assert_eq!(report["tool_run"]["lost_rows"], json!({ "book": 2 }));
+
+    // The advice works.
+    for up in ["-- +goose NO TRANSACTION\n-- +goose Up", "-- migrate:up transaction:false"] {
+        write(up, tidy);
+        desk.expect("rqctl rehearse --strict m.sql", 0, "Verdict: passed");
+    }
+
+    write("-- +goose Up", "BEGIN; DROP TABLE plain; COMMIT");
+    let strict = "echo 'CREATE TABLE plain (a)' | rqctl rehearse --strict - m.sql";
+    let output = desk.expect(strict, 8, "m.sql fails: cannot start a transaction");
+    desk.ok(&format!("{strict} {}", after(&output, "intended, add ")));
+}
+
+#[test]
+fn the_copy_has_the_apply_rules_of_the_cluster() {
+    let mut desk = Desk::new();
+    desk.ok("echo 'ALTER TABLE users ALTER COLUMN plan TO plan TEXT DEFAULT 1' > m.sql");
+    for (release, code) in [("0.7", 3), ("0.8", 0)] {
+        let node = Node::builder().flags(["-stay-compatible", release]).start();
+        node.execute(r#"["CREATE TABLE users (plan TEXT)"]"#);
+        desk.connect(&node);
+        desk.expect("rqctl rehearse --strict m.sql", code, "");
+        desk.expect("rqctl load m.sql", code, "");
+    }
+}

@@ -102,7 +102,7 @@ pub(super) fn the_runbook_rehearses_django() {
 
     let rehearsal = line("DATABASE_FILE=");
     assert!(run(rehearsal).unwrap().contains("django_session"));
-    assert!(run(&format!("{rehearsal} auth")).unwrap().contains("No differences"));
+    assert_fails(run(&format!("{rehearsal} auth")), "changed no definition");
     assert_fails(run(&rehearsal.replace("copy/app.db", "other.db")), "nothing was rehearsed");
     assert_fails(run(&format!("{rehearsal} auth zero")), "auth_group lost 1 row");
     assert_fails(run("rqctl rehearse -- python manage.py migrate"), "may not use the real mount");

@@ -36,6 +36,7 @@ pub(super) fn describe(config: &Config, node: &Node) -> Value {
             "restore-from": archive.restore.is_some(),
             "stay-compatible": config.compatible_with.map(|release| release.to_string()),
             "limits": migration_limits(&config.limits),
+            "adaptive-limits": adaptive_limits(&config.limits),
             "memory-bytes": config.limits.memory,
         },
         "recovered_from": rq_node::recovery_bases(&config.data_directory, &node.cluster_id().unwrap_or_default()),
@@ -57,8 +58,21 @@ fn migration_limits(limits: &Limits) -> Value {
         "query-memory": limits.query_memory,
         "query-time": duration(limits.query_time.unwrap_or_default()),
         "request-time": duration(limits.request_time.unwrap_or_default()),
+        "mount-commit": limits.transactions.mount_commit_bytes,
         "lock-idle": duration(limits.transactions.lock_idle),
         "lock-hold": duration(limits.transactions.lock_hold),
         "transaction-idle": duration(limits.transactions.idle),
     })
+}
+
+/// The names of the limits that a voter with less memory lowers.
+fn adaptive_limits(limits: &Limits) -> Vec<&'static str> {
+    let mut names = Vec::new();
+    if !limits.explicit.request_size {
+        names.push("body-bytes");
+    }
+    if !limits.explicit.write_memory {
+        names.push("write-memory");
+    }
+    names
 }

@@ -48,6 +48,9 @@ pub struct Rehearse {
     /// Fail on any loss or breakage, and not only on lost rows
     #[arg(long)]
     pub strict: bool,
+    /// Fail if the migration changes nothing, as when a tool gives up at a question
+    #[arg(long)]
+    pub expect_change: bool,
     /// Show each row that differs
     #[arg(long)]
     pub rows: bool,

@@ -7,6 +7,8 @@ pub(super) enum Annotation {
     Down,
     /// Ends a statement, even one without a semicolon.
     StatementEnd,
+    /// Makes goose run the whole file outside a transaction.
+    NoTransaction,
     /// Changes neither the statements nor their order.
     Harmless,
     /// Makes goose replace environment variables in the statements.
@@ -39,6 +41,13 @@ impl Annotation {
         misplaced.max_by_key(|annotation| *annotation == Self::MalformedSection)
     }
 
+    /// Whether an Up comment of dbmate or sql-migrate opts out of the tool's transaction.
+    pub(super) fn disables_transaction(up_comment: &str) -> bool {
+        let options = ["notransaction", "transaction:false"];
+        let mut words = up_comment.split_whitespace();
+        words.any(|word| options.iter().any(|option| word.eq_ignore_ascii_case(option)))
+    }
+
     fn of_tool(text: &str) -> Option<Self> {
         let prefixes = ["+goose", "+migrate", "migrate:"];
         let (prefix, rest) =
@@ -56,8 +65,10 @@ impl Annotation {
             // An ordinary comment, such as "migrate: add a column".
             ("migrate:", _) if rest.starts_with(char::is_whitespace) => return None,
             ("+goose" | "+migrate", ["statementend"]) => Self::StatementEnd,
-            ("+goose" | "+migrate", ["statementbegin"])
-            | ("+goose", ["no", "transaction"] | ["envsub", "off"]) => Self::Harmless,
+            ("+goose", ["no", "transaction"]) => Self::NoTransaction,
+            ("+goose" | "+migrate", ["statementbegin"]) | ("+goose", ["envsub", "off"]) => {
+                Self::Harmless
+            }
             ("+goose", ["envsub", "on"]) => Self::Substitution,
             _ => Self::Unknown,
         })

@@ -53,6 +53,15 @@ impl fmt::Display for Refusal {
 
 impl Error for Refusal {}
 
+/// An Up section, which its tool runs as one migration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UpSection {
+    /// The line of the Up comment, from 1.
+    pub line: usize,
+    /// Whether the tool encloses the section in a transaction.
+    pub has_transaction: bool,
+}
+
 /// The part of the script that is being read.
 #[derive(Clone, Copy, PartialEq)]
 enum Section {
@@ -66,11 +75,16 @@ enum Section {
 
 /// Reads a script, with empty lines in place of its Down sections, so that errors name the right
 /// line. The output has no section comments, so it can be joined with other scripts.
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent state of the reader")]
 pub struct UpSections<R> {
     source: BufReader<R>,
     name: String,
     warn: fn(&str),
     section: Section,
+    up_sections: Vec<UpSection>,
+    /// Whether goose's `NO TRANSACTION` was read outside an Up section. It belongs to the next one,
+    /// or else to the last.
+    has_pending_opt_out: bool,
     lexer: Lexer,
     /// The number of the line that is being read.
     line: usize,
@@ -100,6 +114,8 @@ impl<R: Read> UpSections<R> {
             name: name.to_owned(),
             warn,
             section: Section::Header,
+            up_sections: Vec::new(),
+            has_pending_opt_out: false,
             lexer: Lexer::default(),
             line: 1,
             is_at_line_start: true,
@@ -130,6 +146,20 @@ impl<R: Read> UpSections<R> {
                 self.name
             )
         })
+    }
+
+    /// The Up sections of a script that has been read to its end.
+    pub fn into_sections(mut self) -> Vec<UpSection> {
+        if self.has_pending_opt_out {
+            self.disable_last_transaction();
+        }
+        self.up_sections
+    }
+
+    fn disable_last_transaction(&mut self) {
+        if let Some(section) = self.up_sections.last_mut() {
+            section.has_transaction = false;
+        }
     }
 
     /// Whether the text is certain to equal that of the source.
@@ -240,7 +270,18 @@ impl<R: Read> UpSections<R> {
             )),
             (Annotation::Up, _) => {
                 self.section = Section::Up;
+                let opts_out = std::mem::take(&mut self.has_pending_opt_out)
+                    || Annotation::disables_transaction(comment);
+                self.up_sections.push(UpSection { line: self.line, has_transaction: !opts_out });
                 Ok(true)
+            }
+            (Annotation::NoTransaction, Section::Up) => {
+                self.disable_last_transaction();
+                Ok(false)
+            }
+            (Annotation::NoTransaction, _) => {
+                self.has_pending_opt_out = true;
+                Ok(false)
             }
             (Annotation::Down, Section::Up) => {
                 self.section = Section::Down;

@@ -106,3 +106,23 @@ fn a_statement_from_a_pipe_is_returned_before_the_next_one_arrives() {
     let mut sections = open(b"A;\nB".chain(Unfinished), ReadAhead::Available).unwrap();
     assert_eq!(sections.read(&mut [0; 64]).unwrap(), 3);
 }
+
+#[test]
+fn a_section_has_a_transaction_unless_its_file_opts_out() {
+    let (up, down, opt_out) = ("-- +goose Up\n", "-- +goose Down\n", "-- +goose NO TRANSACTION\n");
+    for (script, expected) in [
+        ("A;".to_owned(), &[][..]),
+        (format!("{opt_out}{up}{down}{up}"), &[(2, false), (4, true)]),
+        (format!("{up}{down}{opt_out}{up}"), &[(1, true), (4, false)]),
+        (format!("{up}{opt_out}"), &[(1, false)]),
+        (format!("{up}{down}{opt_out}"), &[(1, false)]),
+        ("-- migrate:up\n-- migrate:down transaction:false".to_owned(), &[(1, true)]),
+        ("-- migrate:up transaction:false".to_owned(), &[(1, false)]),
+        ("-- +migrate Up notransaction".to_owned(), &[(1, false)]),
+    ] {
+        let sections = open(script.as_bytes(), ReadAhead::Full).unwrap().into_sections();
+        let found: Vec<_> =
+            sections.iter().map(|section| (section.line, section.has_transaction)).collect();
+        assert_eq!(found, expected, "{script}");
+    }
+}

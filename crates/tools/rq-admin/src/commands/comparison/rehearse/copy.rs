@@ -47,7 +47,15 @@ pub(super) async fn start(
     }
     let mut flags = vec!["-log-level=debug", "-log-format=json"];
     flags.extend(setup.flags.iter().map(String::as_str));
-    let node = TemporaryNode::start_with_memory(rqd, &flags, setup.memory_bytes).await?;
+    let compatibility = setup.compatible_release.map(|name| format!("-stay-compatible={name}"));
+    let all_flags: Vec<_> = flags.iter().copied().chain(compatibility.as_deref()).collect();
+    let node = match TemporaryNode::start_with_memory(rqd, &all_flags, setup.memory_bytes).await {
+        // An `rqd` of that release, or of an earlier one, neither knows nor needs the flag's value.
+        Err(failure) if failure.message.contains("stay-compatible") => {
+            TemporaryNode::start_with_memory(rqd, &flags, setup.memory_bytes).await?
+        }
+        started => started?,
+    };
     load_into(context, &node.client, input).await.map(|()| node)
 }
 

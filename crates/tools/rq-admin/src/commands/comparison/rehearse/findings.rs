@@ -23,7 +23,7 @@ pub(super) struct Finding {
 }
 
 impl Finding {
-    fn new(description: String, summary: String, names: Vec<String>) -> Self {
+    pub(super) fn new(description: String, summary: String, names: Vec<String>) -> Self {
         Self { description, summary, names, is_loss_of_rows: false }
     }
 

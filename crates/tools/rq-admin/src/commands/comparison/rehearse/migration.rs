@@ -16,6 +16,7 @@ use rq_terminal::{
 use super::{
     confinement, migration_tool,
     piped::{PipedScript, STANDARD_INPUT},
+    script::SavedScript,
     setup::ClusterSetup,
 };
 use crate::{
@@ -29,7 +30,6 @@ use crate::{
         temporary_node::{TemporaryNode, find_program},
     },
     cli::Rehearse,
-    commands::restore::{replace::send_script, up_section::without_down_sections},
     signals::{stopped, unless_stopped},
 };
 
@@ -37,7 +37,7 @@ pub(super) const INTERRUPTED: &str = "the copy was removed";
 
 pub(super) enum Migration {
     /// Scripts, each of which runs as under `load`.
-    Scripts(Vec<BackupInput>),
+    Scripts(Vec<SavedScript>),
     /// The command line of a migration tool.
     Tool(Vec<String>),
     /// The shell, with its input unless that is a terminal.
@@ -59,7 +59,7 @@ impl Migration {
             for path in &args.scripts {
                 inputs.push(BackupInput::open(context, &context.locate(path)).await?);
             }
-            return Ok((Self::scripts(context, inputs)?, None));
+            return Ok((Self::scripts(context, inputs).await?, None));
         }
         if io::stdin().is_terminal() || context.global.dry_run {
             return Ok((Self::shell(None)?, None));
@@ -82,23 +82,30 @@ impl Migration {
             }
             return Ok((Self::shell(Some(script))?, None));
         }
-        let input = BackupInput::examine(&script.sql(), None, &context.identities()?).map_err(
-            |failure| {
-                let message =
-                    failure.message.replace(&*script.sql().to_string_lossy(), STANDARD_INPUT);
+        // Only the original text has the comments that tell how a tool would run it.
+        let keeps_comments = !script.reads_files && !script.notices.is_empty();
+        let path = if keeps_comments { script.original() } else { script.sql() };
+        let input =
+            BackupInput::examine(&path, None, &context.identities()?).map_err(|failure| {
+                let message = failure.message.replace(&*path.to_string_lossy(), STANDARD_INPUT);
                 Failure { message, ..failure }
-            },
-        )?;
-        for notice in &script.notices {
-            context.say_despite_quiet(notice);
+            })?;
+        if script.reads_files && !script.notices.is_empty() {
+            for notice in &script.notices {
+                context.say_despite_quiet(notice);
+            }
+            warn(
+                "a migration tool may have another effect; to rehearse that too, name its file as an argument",
+            );
         }
         let migration =
-            Self::scripts(context, vec![BackupInput { name: STANDARD_INPUT.to_owned(), ..input }])?;
+            Self::scripts(context, vec![BackupInput { name: STANDARD_INPUT.to_owned(), ..input }])
+                .await?;
         let queries = if script.has_queries { Some(Self::shell(Some(script))?) } else { None };
         Ok((migration, queries))
     }
 
-    fn scripts(context: &Context, inputs: Vec<BackupInput>) -> Result<Self, Failure> {
+    async fn scripts(context: &Context, inputs: Vec<BackupInput>) -> Result<Self, Failure> {
         if let Some(BackupInput { name, .. }) = inputs.iter().find(|input| input.kind != Kind::Sql)
         {
             let message = format!(
@@ -106,8 +113,22 @@ impl Migration {
             );
             return Err(Failure::new(Exit::Usage, message));
         }
-        let scripts = inputs.into_iter().map(|input| without_down_sections(context, input));
-        Ok(Self::Scripts(scripts.collect::<Result<_, _>>()?))
+        let mut scripts = Vec::new();
+        for input in inputs {
+            let saving = SavedScript::save(context, input);
+            scripts.push(unless_stopped(saving, "nothing was rehearsed").await?);
+        }
+        Ok(Self::Scripts(scripts))
+    }
+
+    /// The scripts, if one of them is the file of a migration tool.
+    pub(super) fn scripts_of_tool(&self) -> Option<&[SavedScript]> {
+        match self {
+            Self::Scripts(scripts) if scripts.iter().any(SavedScript::is_file_of_tool) => {
+                Some(scripts)
+            }
+            _ => None,
+        }
     }
 
     fn shell(script: Option<PipedScript>) -> Result<Self, Failure> {
@@ -131,33 +152,26 @@ impl Migration {
     }
 
     pub(super) async fn run(
-        self,
+        &self,
         context: &Context,
         node: &TemporaryNode,
         setup: &ClusterSetup,
         open_marker: Option<&Path>,
     ) -> Result<(), Failure> {
         match self {
-            Self::Scripts(inputs) => {
-                for input in inputs {
-                    unless_stopped(send_script(context, &node.client, input, None), INTERRUPTED)
-                        .await?;
+            Self::Scripts(scripts) => {
+                for script in scripts {
+                    unless_stopped(script.load(context, &node.client), INTERRUPTED).await?;
                 }
                 Ok(())
             }
             Self::Tool(words) => {
-                let running = migration_tool::run(
-                    context,
-                    &words,
-                    Stdio::inherit(),
-                    node,
-                    setup,
-                    open_marker,
-                );
+                let running =
+                    migration_tool::run(context, words, Stdio::inherit(), node, setup, open_marker);
                 unless_stopped(running, INTERRUPTED).await
             }
             Self::Shell(program, script) => {
-                let input = match &script {
+                let input = match script {
                     Some(script) => {
                         File::open(script.original()).map_err(|error| scratch_error(&error))?.into()
                     }

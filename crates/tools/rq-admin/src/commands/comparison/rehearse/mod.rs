@@ -8,7 +8,9 @@ mod long_writes;
 mod migration;
 mod migration_tool;
 mod piped;
+mod script;
 mod setup;
+mod tool_run;
 mod verdict;
 mod writes;
 
@@ -23,6 +25,7 @@ use rq_terminal::{
 use self::{
     migration::{INTERRUPTED, Migration},
     setup::ClusterSetup,
+    tool_run::ToolRun,
     verdict::{Observations, Rehearsal},
     writes::{ClusterChange, HistoryMark, SchemaWatch},
 };
@@ -68,7 +71,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     }
     let mut node = start_copy().await?;
     let mark = HistoryMark::take(&node.client).await;
-    let observed = Box::pin(observe(context, migration, &mut node, &setup)).await?;
+    let observed = Box::pin(observe(context, &migration, &mut node, &setup)).await?;
     let directory = scratch()?;
     let after =
         Box::pin(save_unchecked(context, &node.client, directory.path().to_owned())).await?;
@@ -78,13 +81,20 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     };
     let obstacle_on_copy = unless_stopped(Box::pin(planning), INTERRUPTED).await?;
     drop(node);
-    let (difference, damage) = compare(context, args, [before, after], source).await?;
+    let (difference, damage) = compare(context, args, [before.clone(), after], source).await?;
+    drop(directory);
+    let mut tool_run = None;
+    if let Some(scripts) = migration.scripts_of_tool() {
+        let running = ToolRun::run(context, scripts, start_copy().await?, before.clone());
+        tool_run = Some(Box::pin(running).await?);
+    }
     let undo_obstacle = if difference.is_empty() {
         None
     } else {
         setup.undo_obstacle(&difference).or(obstacle_on_copy)
     };
-    let (report, result) = Rehearsal { observed, difference, damage, undo_obstacle }.conclude(args);
+    let (report, result) =
+        Rehearsal { observed, difference, damage, tool_run, undo_obstacle }.conclude(args);
     if args.rows {
         rows::print_summary(context, report)?;
     } else {
@@ -96,7 +106,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
 /// Runs the migration, and watches both the copy and the real cluster.
 async fn observe(
     context: &Context,
-    migration: Migration,
+    migration: &Migration,
     node: &mut TemporaryNode,
     setup: &ClusterSetup,
 ) -> Result<Observations, Failure> {

@@ -33,6 +33,8 @@ pub(super) struct PipedScript {
     pub(super) commands: Vec<String>,
     /// What the user must be told about the migration files in the script.
     pub(super) notices: Vec<String>,
+    /// Whether a `.read` was replaced with its file.
+    pub(super) reads_files: bool,
     /// Whether a statement may return rows, which only the shell prints.
     pub(super) has_queries: bool,
     /// Whether the script has statements, and does not end by rolling them back.
@@ -46,6 +48,7 @@ impl PipedScript {
             directory,
             commands: Vec::new(),
             notices: Vec::new(),
+            reads_files: false,
             has_queries: false,
             has_effect: false,
         };
@@ -93,6 +96,7 @@ impl PipedScript {
                     Some(file)
                         if file.is_file() && depth < READ_DEPTH_MAX && self.commands.is_empty() =>
                     {
+                        self.reads_files = true;
                         self.expand(file, depth + 1, sql)?;
                         // The last statement of a file needs no semicolon.
                         sql.write_all(b";")?;

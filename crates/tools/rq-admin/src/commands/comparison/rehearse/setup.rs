@@ -7,7 +7,7 @@ use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::writes::HistoryMark;
 use crate::{
@@ -15,6 +15,9 @@ use crate::{
     cli::Rehearse,
     cluster::{MemberRequests as _, survey},
 };
+
+/// The values of `rqd -stay-compatible`, oldest first.
+const COMPATIBLE_RELEASES: [&str; 2] = ["0.7", "0.8"];
 
 /// What the command may connect to.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -42,7 +45,9 @@ impl Reach {
 pub(super) struct ClusterSetup {
     /// The flags of `rqd` that decide what a migration does.
     pub(super) flags: Vec<String>,
-    /// The leader's memory, which limits the size of an undo. Nodes report it since 0.8.0.
+    /// The release whose apply rules the cluster has, if that is an earlier one.
+    pub(super) compatible_release: Option<&'static str>,
+    /// The memory of the smallest voter, which limits writes and undos. Nodes report it since 0.8.0.
     pub(super) memory_bytes: Option<u64>,
     /// The addresses of the cluster, as `HOST:PORT`.
     pub(super) addresses: Vec<String>,
@@ -85,19 +90,10 @@ impl ClusterSetup {
             "-fk={}",
             args.fk || status["store"]["db_conf"]["fk_constraints"] == true
         ));
-        setup.memory_bytes = status["setup"]["memory-bytes"].as_u64();
-        let limits = status["setup"]["limits"].as_object();
-        if limits.is_none() {
-            warn(
-                "the cluster's version does not report its limits, so the copy has the default ones",
-            );
-        }
-        for (name, value) in limits.into_iter().flatten() {
-            setup.flags.push(format!(
-                "-limit-{name}={}",
-                value.as_str().map_or_else(|| value.to_string(), str::to_owned)
-            ));
-        }
+        let voters = cluster.members.iter().filter(|member| member.node.is_voter);
+        let voter_states = voters.filter_map(|member| member.state.as_ref().ok());
+        let smallest_memory = voter_states.filter_map(|state| memory_of(&state.document)).min();
+        setup.adopt_limits(&status, smallest_memory);
         if args.extensions_path.is_none() && status["extensions"]["names"][0].is_string() {
             warn("the cluster has extensions; give them to the copy with --extensions-path");
         }
@@ -108,12 +104,37 @@ impl ClusterSetup {
             setup.listening_addresses.extend(addresses.map(str::to_owned));
         }
         setup.cluster_id = status["store"]["cluster_id"].as_str().map(str::to_owned);
+        setup.compatible_release =
+            compatible_release(states.clone().map(|state| (state.release, &state.document)));
         setup.releases = states.map(|state| state.release).collect();
         let leader = cluster.leader().and_then(|leader| leader.client(&client).ok());
         let mark = HistoryMark::take(leader.as_ref().unwrap_or(&client)).await;
         setup.is_history_disabled = mark.is_ok_and(|mark| mark.is_disabled);
         setup.client = Some(client);
         Ok(setup)
+    }
+
+    /// Gives the copy the limits in the leader's status, as the smallest voter lowers them.
+    fn adopt_limits(&mut self, status: &Value, smallest_memory: Option<u64>) {
+        let leader_memory = memory_of(status);
+        self.memory_bytes = leader_memory.into_iter().chain(smallest_memory).min();
+        let Some(limits) = status["setup"]["limits"].as_object() else {
+            warn(
+                "the cluster's version does not report its limits, so the copy has the default ones",
+            );
+            return;
+        };
+        let adaptive = status["setup"]["adaptive-limits"].as_array();
+        for (name, value) in limits {
+            // Without the flag, the copy derives the limit from the memory, as the leader does.
+            if self.memory_bytes < leader_memory
+                && adaptive.is_some_and(|names| names.contains(&json!(name)))
+            {
+                continue;
+            }
+            let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            self.flags.push(format!("-limit-{name}={value}"));
+        }
     }
 
     /// Why the cluster could not undo a migration, even if the copy can.
@@ -131,5 +152,62 @@ impl ClusterSetup {
         let authority = url.rsplit("://").next().and_then(|rest| rest.split('/').next());
         self.addresses
             .extend(authority.filter(|authority| !authority.is_empty()).map(str::to_owned));
+    }
+}
+
+fn memory_of(status: &Value) -> Option<u64> {
+    status["setup"]["memory-bytes"].as_u64()
+}
+
+/// The value of `-stay-compatible` that comes closest to the apply rules of a cluster, which follow
+/// its oldest member. Each member is given by its release and its status.
+fn compatible_release<'a>(
+    members: impl Iterator<Item = (Option<Release>, &'a Value)>,
+) -> Option<&'static str> {
+    let releases = members.filter_map(|(release, status)| {
+        status["setup"]["stay-compatible"].as_str().and_then(Release::parse).or(release)
+    });
+    let oldest = releases.min()?;
+    if Some(oldest) < Release::parse(COMPATIBLE_RELEASES[0]) {
+        warn(
+            "a member is older than rq 0.7, so the cluster may refuse statements that the copy runs",
+        );
+    }
+    COMPATIBLE_RELEASES.into_iter().find(|name| Some(oldest) <= Release::parse(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_oldest_member_decides_the_apply_rules() {
+        let (plain, held_back) = (json!({}), json!({ "setup": { "stay-compatible": "0.7" } }));
+        for (minor, status, expected) in [
+            (9, &plain, None),
+            (8, &plain, Some("0.8")),
+            (6, &plain, Some("0.7")),
+            (9, &held_back, Some("0.7")),
+        ] {
+            let members =
+                [(Some(Release::new(0, 9)), &plain), (Some(Release::new(0, minor)), status)];
+            assert_eq!(compatible_release(members.into_iter()), expected, "{minor} {status}");
+        }
+    }
+
+    #[test]
+    fn a_smaller_voter_lowers_only_the_adaptive_limits() {
+        let status = json!({ "setup": {
+            "memory-bytes": 1000,
+            "limits": { "body-bytes": 7, "write-memory": 500 },
+            "adaptive-limits": ["write-memory"],
+        } });
+        for (smallest, expected) in
+            [(1000, "-limit-body-bytes=7 -limit-write-memory=500"), (200, "-limit-body-bytes=7")]
+        {
+            let mut setup = ClusterSetup::default();
+            setup.adopt_limits(&status, Some(smallest));
+            assert_eq!((&*setup.flags.join(" "), setup.memory_bytes), (expected, Some(smallest)));
+        }
     }
 }

@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::{
     findings::{self, Finding},
+    tool_run::{self, ToolRun},
     writes::ClusterChange,
 };
 use crate::{
@@ -21,6 +22,9 @@ use crate::{
 
 const NOT_REACHED: &str = "nothing was rehearsed, because the command ran no statement on the copy; \
     make it use DATABASE_URL with DATABASE_AUTH_TOKEN, or pass {url}, or {host} with {token}";
+
+const NOT_CHANGED: &str = "nothing was rehearsed, because the migration changed no definition and \
+    no row; check that it was not already applied, and that no tool gave up at a question";
 
 /// What was observed while the migration ran.
 pub(super) struct Observations {
@@ -41,6 +45,8 @@ pub(super) struct Rehearsal {
     pub(super) observed: Observations,
     pub(super) difference: Difference,
     pub(super) damage: Damage,
+    /// The second run, if a script is the file of a migration tool.
+    pub(super) tool_run: Option<ToolRun>,
     /// Why `undo` could not revert the migration.
     pub(super) undo_obstacle: Option<String>,
 }
@@ -48,15 +54,19 @@ pub(super) struct Rehearsal {
 impl Rehearsal {
     /// Returns the report, and the result of the command.
     pub(super) fn conclude(&self, args: &Rehearse) -> (Report, Result<(), Failure>) {
-        let Self { observed, difference, damage, undo_obstacle } = self;
-        let findings = findings::list(damage);
+        let Self { observed, difference, damage, tool_run, undo_obstacle } = self;
+        let mut findings = findings::list(damage);
+        let findings_of_tool =
+            tool_run.as_ref().map(|run| run.additional_findings(&findings)).unwrap_or_default();
+        let tool_differs = !findings_of_tool.is_empty();
+        findings.extend(findings_of_tool);
         let judgment = self.check_run(args).and_then(|()| self.judge_findings(&findings, args));
         let verdict = match &judgment {
             Ok(verdict) => verdict.clone(),
             Err(_) if findings.is_empty() => "failed".to_owned(),
             Err(_) => format!("failed, with {}", quantity(findings.len() as u64, "finding")),
         };
-        let mut lines = self.lines(&findings, args);
+        let mut lines = self.lines(&findings, tool_differs, args);
         lines.push(format!("Verdict: {verdict}"));
         let mut report = report::summary(difference);
         report.text.push('\n');
@@ -70,6 +80,7 @@ impl Rehearsal {
         }
         let data = &mut report.data;
         findings::add_to_json(damage, data);
+        data["tool_run"] = json!(tool_run.as_ref().map(ToolRun::to_json));
         data["wait_seconds"] = json!(observed.longest_wait.as_secs_f64());
         data["advice"] = json!(observed.advice);
         data["sql_errors"] = json!(observed.sql_errors);
@@ -82,7 +93,7 @@ impl Rehearsal {
         (report, judgment.map(drop))
     }
 
-    fn lines(&self, findings: &[Finding], args: &Rehearse) -> Vec<String> {
+    fn lines(&self, findings: &[Finding], tool_differs: bool, args: &Rehearse) -> Vec<String> {
         let mut lines = Vec::new();
         for (noun, renamed) in
             [("rows", &self.damage.renamed), ("values", &self.damage.renamed_columns)]
@@ -94,6 +105,9 @@ impl Rehearsal {
         for finding in findings {
             let remark = if finding.is_allowed(&args.allow_loss) { " (allowed)" } else { "" };
             lines.push(format!("{}{remark}", finding.description));
+        }
+        if tool_differs {
+            lines.push(tool_run::EXPLANATION.to_owned());
         }
         lines.extend(self.observed.sql_errors.iter().map(|error| format!("SQL error: {error}")));
         let wait = format_seconds(self.observed.longest_wait.as_secs_f64());
@@ -135,6 +149,9 @@ impl Rehearsal {
         if self.has_missed_copy(args) {
             reasons.push(NOT_REACHED.to_owned());
         }
+        if args.expect_change && reasons.is_empty() && self.difference.is_empty() {
+            reasons.push(NOT_CHANGED.to_owned());
+        }
         if reasons.is_empty() { Ok(()) } else { Err(Failure::new(Exit::Sql, reasons.join("; "))) }
     }
 
@@ -157,6 +174,9 @@ impl Rehearsal {
         }
         let mut verdict = if !open.is_empty() {
             format!("the migration {summary}, so it would fail with --strict")
+        } else if findings.is_empty() && !args.command.is_empty() && self.difference.is_empty() {
+            // A tool may exit with 0 after it has given up, as at a question about data loss.
+            format!("{NOT_CHANGED}. To fail in this case, add --expect-change")
         } else if findings.is_empty() {
             "passed. No rows were lost, no values were changed, and nothing is broken".to_owned()
         } else {

@@ -1,0 +1,143 @@
+//! Runs a script on the copy: as `load` would, or as goose, dbmate and sql-migrate would.
+//!
+//! Those tools send each Up section statement by statement, in a transaction of a default libSQL
+//! session. Such a session enforces foreign keys even without `-fk`, and the transaction makes
+//! `PRAGMA foreign_keys` ineffective. So the same file can delete rows that `load` would keep.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::PathBuf,
+};
+
+use rq_client::{Client, Request};
+use rq_rows::migration::{ReadAhead, Refusal, UpSection, UpSections};
+use rq_sql::split::statements;
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
+use serde_json::{Value, json};
+
+use crate::{
+    Context,
+    backup::{
+        catalog::unreadable,
+        input::BackupInput,
+        integrity::{scratch, scratch_error},
+        leftovers::ScratchDirectory,
+        spool::in_thread,
+    },
+    commands::restore::replace::send_script,
+};
+
+/// The endpoint of libSQL's sessions.
+const PIPELINE: &str = "/v2/pipeline";
+
+/// A script in a temporary file, without its Down sections. Unlike a pipe, it can be run twice.
+pub(super) struct SavedScript {
+    pub(super) name: String,
+    directory: ScratchDirectory,
+    /// The Up sections; empty unless the script is the file of a migration tool.
+    sections: Vec<UpSection>,
+}
+
+impl SavedScript {
+    /// Reads a script to its end, and says so if the script is the file of a migration tool.
+    pub(super) async fn save(context: &Context, input: BackupInput) -> Result<Self, Failure> {
+        let BackupInput { reader, name, .. } = input;
+        let mut script = Self { name: name.clone(), directory: scratch()?, sections: Vec::new() };
+        let mut file = File::create(script.path()).map_err(|error| scratch_error(&error))?;
+        let saving = in_thread(move |_| {
+            let mut source =
+                UpSections::open(reader, &name, ReadAhead::Full, warn).map_err(io::Error::other)?;
+            io::copy(&mut source, &mut file)?;
+            Ok::<_, io::Error>((source.notice(), source.into_sections()))
+        });
+        let (notice, sections) = saving.await?.map_err(|error| {
+            if Refusal::of(&error).is_some() {
+                Failure::new(Exit::Invalid, format!("{error}. Nothing was run"))
+            } else if error.kind() == io::ErrorKind::StorageFull {
+                scratch_error(&error)
+            } else {
+                unreadable(&script.name, &error)
+            }
+        })?;
+        if let Some(notice) = notice {
+            context.say_despite_quiet(&notice);
+        }
+        script.sections = sections;
+        Ok(script)
+    }
+
+    pub(super) fn is_file_of_tool(&self) -> bool {
+        !self.sections.is_empty()
+    }
+
+    fn path(&self) -> PathBuf {
+        self.directory.path().join("sql")
+    }
+
+    /// Runs the script as `load` would.
+    pub(super) async fn load(&self, context: &Context, client: &Client) -> Result<(), Failure> {
+        let input = BackupInput::examine(&self.path(), None, &context.identities()?)?;
+        send_script(context, client, BackupInput { name: self.name.clone(), ..input }, None).await
+    }
+
+    /// Runs the script as its migration tool would, or else as `load` would.
+    ///
+    /// # Errors
+    /// A statement that fails gives [`Exit::Sql`].
+    pub(super) async fn run_as_tool(
+        &self,
+        context: &Context,
+        client: &Client,
+    ) -> Result<(), Failure> {
+        if !self.is_file_of_tool() {
+            return self.load(context, client).await;
+        }
+        let bytes = fs::read(self.path()).map_err(|error| scratch_error(&error))?;
+        let text = String::from_utf8_lossy(&bytes);
+        let lines: Vec<_> = text.split_inclusive('\n').collect();
+        for (position, section) in self.sections.iter().enumerate() {
+            let end = self.sections.get(position + 1).map_or(lines.len(), |next| next.line - 1);
+            let sql = lines.get(section.line - 1..end).unwrap_or_default().concat();
+            let spans = statements(&sql).filter(|span| !span.is_empty);
+            let mut texts: Vec<_> = spans.map(|span| span.text).collect();
+            if section.has_transaction {
+                texts.insert(0, "BEGIN");
+                texts.push("COMMIT");
+            }
+            run_in_session(&context.without_default_timeout(client), &texts).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Sends each statement in a request of its own, until one fails.
+async fn run_in_session(client: &Client, texts: &[&str]) -> Result<(), Failure> {
+    let mut baton = Value::Null;
+    for sql in texts {
+        let request = json!({ "type": "execute", "stmt": { "sql": sql, "want_rows": false } });
+        let mut response = send(client, &baton, &request).await?;
+        baton = response["baton"].take();
+        if let Some(error) = response["results"][0]["error"]["message"].as_str() {
+            // An open transaction would keep the write lock.
+            send(client, &baton, &json!({ "type": "close" })).await?;
+            let start = sql.trim().lines().next().unwrap_or_default();
+            let start = &start[..start.floor_char_boundary(80)];
+            return Err(Failure::new(Exit::Sql, format!("{error}, in: {start}")));
+        }
+    }
+    send(client, &baton, &json!({ "type": "close" })).await.map(drop)
+}
+
+async fn send(client: &Client, baton: &Value, request: &Value) -> Result<Value, Failure> {
+    let body = json!({ "baton": baton, "requests": [request] }).to_string();
+    let request = Request::post(PIPELINE, body.into());
+    let request = Request { content_type: Some("application/json".to_owned()), ..request };
+    let response = client.send(request).await?.accept().await?.bytes().await?;
+    serde_json::from_slice(&response).map_err(|error| {
+        Failure::new(Exit::Failed, format!("the copy returned an invalid response: {error}"))
+    })
+}
