@@ -4,8 +4,10 @@
 //! itself converts and checks every row, and the history sees an ordinary rebuild. No table is
 //! renamed, because that would rewrite the definitions that refer to it.
 //!
-//! The statements and their order determine the pages, so they are part of rules 9.
+//! The statements and their order determine the pages, so they are part of rules 9. Rules 10
+//! differ only for full-text indexes (`full_text`).
 
+mod full_text;
 mod plan;
 
 use rq_sql::{
@@ -17,7 +19,7 @@ use rq_sql::{
 use rusqlite::{Connection, ffi};
 
 use self::plan::{Rebuild, SAVED_ROWS, exists, query_texts};
-use crate::error::SqliteError;
+use crate::{error::SqliteError, rules::RULES_10};
 
 /// What callers append to the message of a violated constraint.
 pub(crate) const MISFIT_ADVICE: &str =
@@ -47,16 +49,25 @@ pub(crate) fn alter_column<Runner: StatementRunner>(
     runner: &mut Runner,
     statement: &AlterColumn,
     checks_foreign_keys: bool,
+    rules: u32,
 ) -> Result<(), Runner::Error> {
     let rebuild = Rebuild::new(runner.connection(), statement)?;
     runner.validate(&format!("CREATE TEMP TABLE {}", rebuild.new_definition))?;
-    for sql in rebuild.statements(runner.connection())? {
+    let statements = rebuild.statements(runner.connection())?;
+    let indexes =
+        if rules >= RULES_10 { full_text::save_texts(runner, &rebuild)? } else { Vec::new() };
+    for sql in statements {
         runner.run(&sql)?;
     }
     if checks_foreign_keys {
         check_foreign_keys(runner, &rebuild)?;
     }
-    rebuild_full_text_indexes(runner, &rebuild)?;
+    if rules < RULES_10 {
+        rebuild_full_text_indexes(runner, &rebuild)?;
+    }
+    for index in indexes {
+        index.follow_change(runner, &rebuild)?;
+    }
     runner.run(&format!("DROP TABLE {SAVED_ROWS}"))
 }
 
@@ -107,7 +118,8 @@ fn require_parent_table(connection: &Connection, parent: &str) -> Result<(), Sql
     Err(SqliteError { code: ffi::SQLITE_ERROR, message })
 }
 
-/// Rebuilds the full-text indexes that read the column, if the text of a value has changed.
+/// Under rules 9, rebuilds the full-text indexes that name the column, if the text of a value has
+/// changed.
 fn rebuild_full_text_indexes<Runner: StatementRunner>(
     runner: &mut Runner,
     rebuild: &Rebuild,

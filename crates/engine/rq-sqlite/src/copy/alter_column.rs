@@ -8,6 +8,7 @@ use crate::{
     entry::Counters,
     error::SqliteError,
     functions,
+    rules::NEWEST_RULES,
 };
 
 struct ScriptRunner<'a>(&'a Connection);
@@ -21,7 +22,9 @@ pub(super) fn run(connection: &Connection, statement: &AlterColumn) -> Result<()
     };
     let enforces_foreign_keys = connection.db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY)?;
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, false)?;
-    let mut result = alter_column(&mut ScriptRunner(connection), statement, enforces_foreign_keys);
+    // The other members receive the resulting pages, so they need not know these rules.
+    let mut result =
+        alter_column(&mut ScriptRunner(connection), statement, enforces_foreign_keys, NEWEST_RULES);
     if let Err(error) = &mut result
         && error.primary() == ffi::SQLITE_CONSTRAINT
     {

@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
+mod altered_search;
 mod arithmetic;
 mod changes;
 mod complex;

@@ -267,6 +267,6 @@ fn unreadable_schema() -> SqliteError {
     error("a definition in sqlite_schema is malformed or not UTF-8; rebuild the table instead")
 }
 
-fn error(message: impl Into<String>) -> SqliteError {
+pub(super) fn error(message: impl Into<String>) -> SqliteError {
     SqliteError { code: ffi::SQLITE_ERROR, message: message.into() }
 }

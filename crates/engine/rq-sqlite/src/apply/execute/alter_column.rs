@@ -70,8 +70,9 @@ impl Execution<'_> {
         // The change stream would report every copied row as a new one.
         let has_listener = self.session.changes.is_on();
         self.session.changes.set_listening(false);
+        let rules = self.session.rules();
         let mut runner = EntryRunner { execution: self, ordinal };
-        let rebuilt = alter_column(&mut runner, statement, enforces_foreign_keys);
+        let rebuilt = alter_column(&mut runner, statement, enforces_foreign_keys, rules);
         self.session.changes.set_listening(has_listener);
 
         let result = match rebuilt {
