@@ -145,6 +145,28 @@ fn the_client_the_shell_and_the_benchmark_begin_concurrent_transactions() {
 }
 
 #[test]
+fn a_concurrent_insert_never_leaves_a_driver_with_an_earlier_rowid() {
+    let (node, runtime) = (Node::start(), Runtime::new().unwrap());
+    node.execute(
+        r#"["CREATE TABLE a (id INTEGER PRIMARY KEY)", "CREATE TABLE b (k PRIMARY KEY)"]"#,
+    );
+    let insert = "INSERT INTO b VALUES (random())";
+    let requests = ["BEGIN", "INSERT INTO a DEFAULT VALUES", insert, "COMMIT"]
+        .map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    let body = json!({ "requests": requests }).to_string();
+    let results = &node.post("/begin/concurrent/v2/pipeline", body).json()["results"];
+    let rowid = |index: usize| &results[index]["response"]["result"]["last_insert_rowid"];
+    assert_eq!([rowid(1), rowid(2)], ["1", "0"]);
+    assert_eq!(node.value("SELECT count(*) FROM b"), 1);
+
+    let mut options = TransactionOptions::default();
+    options.mode = TransactionMode::Concurrent;
+    let mut open = runtime.block_on(client(&node).transaction_with(options)).unwrap();
+    let executed = runtime.block_on(open.execute(Statement::new(insert))).unwrap();
+    assert_eq!(executed.last_insert_id, None);
+}
+
+#[test]
 fn an_operator_lists_and_aborts_the_transactions_of_all_nodes() {
     let nodes = three(&["-limit-lock-idle=10m", "-limit-lock-hold=10m", "-limit-lock-wait=50s"]);
     nodes[0].execute(TABLES);

@@ -57,6 +57,7 @@ pub struct Transaction {
     /// The latest baton; `None` once the session is closed.
     baton: Option<String>,
     state: State,
+    mode: TransactionMode,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,7 +135,8 @@ impl Client {
             )),
             other => TransactionError::of_request(other, false),
         })?;
-        let transaction = Transaction { client, baton: reply.baton, state: State::Open };
+        let transaction =
+            Transaction { client, baton: reply.baton, state: State::Open, mode: options.mode };
         match reply.error {
             Some(TransactionError::Statement { code, message }) if code == "UPGRADE_REQUIRED" => {
                 Err(TransactionError::Unsupported(message))
@@ -173,10 +175,16 @@ impl Transaction {
             let message = "BEGIN, COMMIT and ROLLBACK cannot be statements of a transaction";
             return (Vec::new(), Err(TransactionError::misuse(message)));
         }
-        let reply = match self.exchange(statements, State::Ended, false).await {
+        let mut reply = match self.exchange(statements, State::Ended, false).await {
             Ok(reply) => reply,
             Err(error) => return (Vec::new(), Err(error)),
         };
+        if self.mode == TransactionMode::Concurrent {
+            // The server reports 0 in place of a rowid that may change until the commit.
+            for executed in &mut reply.executed {
+                executed.last_insert_id.take_if(|rowid| *rowid == 0);
+            }
+        }
         let error = if reply.is_open && self.baton.is_some() {
             self.state = State::Open;
             reply.error

@@ -201,13 +201,18 @@ impl Writer {
                 execution.ids().start_recording();
             }
             let mut result = execution.run_step(&step)?;
-            if reserves_ids {
-                execution.withhold_hidden_rowid(&step.statement.sql, &mut result);
+            let is_withheld =
+                reserves_ids && execution.withhold_hidden_rowid(&step.statement.sql, &mut result);
+            let digest = execution.digest(&result, shows_rowids && !separates_rowid);
+            let reported_rowid = rowid(&result).filter(|_| separates_rowid);
+            // Without a rowid, libSQL's drivers would report that of the previous insert.
+            if is_withheld && let Some(details) = &mut result.details {
+                details.last_insert_id = Some(0);
             }
             Ok(StepResult {
                 ids: execution.ids().finish_recording(),
-                digest: execution.digest(&result, shows_rowids && !separates_rowid),
-                rowid: rowid(&result).filter(|_| separates_rowid),
+                digest,
+                rowid: reported_rowid,
                 has_effect: !is_query || execution.total_changes() != before,
                 result,
             })

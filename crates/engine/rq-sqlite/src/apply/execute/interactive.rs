@@ -176,14 +176,17 @@ impl Execution<'_> {
     }
 
     /// Removes a hidden rowid from the result of an insert. Such a rowid is not reserved, so a
-    /// concurrent transaction would report one that another client's row may get.
-    pub(crate) fn withhold_hidden_rowid(&mut self, sql: &str, result: &mut TimedOutcome) {
+    /// concurrent transaction would report one that another client's row may get. Returns whether
+    /// the result had such a rowid.
+    pub(crate) fn withhold_hidden_rowid(&mut self, sql: &str, result: &mut TimedOutcome) -> bool {
         if let Some(details) = &mut result.details
             && details.last_insert_id.is_some()
             && self.inserts_hidden_rowid(sql)
         {
             details.last_insert_id = None;
+            return true;
         }
+        false
     }
 
     /// Whether a statement inserts into an ordinary table whose rowid is not one of its columns.

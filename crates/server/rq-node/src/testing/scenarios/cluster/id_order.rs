@@ -318,7 +318,7 @@ async fn a_reported_rowid_never_names_the_row_of_another_client() {
     done(&leader, &["CREATE TABLE tags (name TEXT PRIMARY KEY)", search]).await;
     let mut client = begin(&follower, &[]).await;
     let output = client.try_run("INSERT INTO tags VALUES ('own')").await.unwrap();
-    assert_eq!(output.last_insert_id, None);
+    assert_eq!(output.last_insert_id, Some(0), "drivers take None for the previous rowid");
     client
         .run(&["INSERT INTO search (rowid) VALUES (7)", "INSERT INTO tags VALUES ('last')"])
         .await;
