@@ -156,6 +156,8 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::DirectLoad(_) => return None,
         // Neither changes data, and only members know the random ID of a transaction.
         RpcRequest::EndTransaction(_) | RpcRequest::Barrier(()) => return None,
+        // The announcement only makes some queries run on the leader.
+        RpcRequest::LosingStatements(_) => return None,
         // The revocation only makes a write fail that its sender no longer waits for.
         RpcRequest::Revoke(_) => return None,
         RpcRequest::Execute(_) | RpcRequest::Tagged(TaggedWrite { unified: false, .. }) => {
@@ -202,6 +204,7 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
         | RpcRequest::Transaction(_)
         | RpcRequest::Session(_)
         | RpcRequest::EndTransaction(_)
+        | RpcRequest::LosingStatements(_)
         | RpcRequest::Barrier(())
         | RpcRequest::Revoke(_)
         | RpcRequest::Status(_)
@@ -361,6 +364,10 @@ impl Node {
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
             RpcRequest::EndTransaction(id) => {
                 transactions.release_here(id).await;
+                Ok(RpcResponse::Done(()))
+            }
+            RpcRequest::LosingStatements(statements) => {
+                transactions.starvation.note_announcement(&statements.hashes);
                 Ok(RpcResponse::Done(()))
             }
             RpcRequest::Barrier(()) => {

@@ -29,7 +29,7 @@ use crate::{
         transaction::{
             Transactions, concurrent::QUEUED_CALLS_MAX, contention::Contention,
             freshness::Freshness, listing::Listings, lock::WriteLock, queues::ConflictQueues,
-            short_calls::ShortCalls, turns::Turns,
+            short_calls::ShortCalls, starvation::Starvation, turns::Turns,
         },
         write::{Writes, batcher::Batcher, space::ClusterSpace},
     },
@@ -98,6 +98,7 @@ impl LowerLayers {
             process: identity::random(&base.environment),
             turns: Turns::default(),
             contention: Contention::default(),
+            starvation: Starvation::default(),
             queues: ConflictQueues::new(base.options.transactions),
             writer_queue: Arc::new(Semaphore::new(QUEUED_CALLS_MAX)),
             listings: Listings::default(),

@@ -165,6 +165,7 @@ impl RpcRequest {
             | Self::SetVote(_) => true,
             Self::Relay(call) => call.has_effect(),
             Self::Metadata(())
+            | Self::LosingStatements(_)
             | Self::Query(_)
             | Self::ReadIndex(())
             | Self::Reach(_)

@@ -158,6 +158,16 @@ pub(crate) enum RpcRequest {
     /// Returns the state of the recipient's database file.
     #[prost(message, tag = "111")]
     File(FileQuery),
+    /// Announces statements that keep causing conflicts; see `transaction/starvation.rs`.
+    #[prost(message, tag = "120")]
+    LosingStatements(StatementHashes),
+}
+
+/// Statements, each by the hash of its text and its values.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct StatementHashes {
+    #[prost(fixed64, repeated, tag = "1")]
+    pub(crate) hashes: Vec<u64>,
 }
 
 /// A call for an application's directory, which is decoded after the caller is authorized.
@@ -350,7 +360,7 @@ struct EnvelopeMessage {
     password: String,
     #[prost(
         oneof = "RpcRequest",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95, 100, 101, 110, 111"
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95, 100, 101, 110, 111, 120"
     )]
     operation: Option<RpcRequest>,
     #[prost(uint64, optional, tag = "14")]

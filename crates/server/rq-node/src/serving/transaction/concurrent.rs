@@ -51,6 +51,12 @@ impl Transactions {
                 return Ok(Reply::TakeLock);
             }
         }
+        if let Action::Run(step) = &call.action
+            && !call.releases_lock
+            && self.starvation.claims_lock(&step.statement)
+        {
+            return Ok(Reply::TakeLock);
+        }
         // In a queue, the commits of the earlier transactions are usually the confirmation.
         let needs_confirmation = needs_confirmation && !self.freshness.covers(arrival);
         self.writes.leases.wait_until_reconnected().await;

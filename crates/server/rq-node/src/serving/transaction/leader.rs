@@ -21,6 +21,7 @@ use super::{
     lock::{AbortReason, Claimant, LockUseGuard, WriteLock},
     protocol::{Action, DryRunPosition, LeaderCall, Reply, Stamp},
     short_calls,
+    starvation::AttemptedStatements,
     writer_use::{InterruptOnDrop, WriterUse},
 };
 use crate::{
@@ -91,6 +92,7 @@ impl Transactions {
             Action::Run(step) => self.writes.shapes.of(std::slice::from_ref(&step.statement)),
             Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),
         };
+        let attempt = AttemptedStatements::of(&call);
         let reply = match call.concurrent {
             Some(concurrent) => {
                 Box::pin(self.serve_concurrent(call, concurrent, shapes.first().map(Arc::as_ref)))
@@ -100,6 +102,9 @@ impl Transactions {
         };
         if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
             self.writes.count(&shapes, std::slice::from_ref(result));
+        }
+        if let (Ok(Reply::Conflict(_, position)), Some(attempt)) = (&reply, &attempt) {
+            self.count_loss(attempt, *position);
         }
         if let Ok(Reply::Committed(_) | Reply::Conflict(..)) | Err(SessionError::Aborted(_)) = reply
         {

@@ -18,6 +18,7 @@
 //! and waiting commits share one turn at the lock (`turns`) and one entry (`group`). The session's
 //! node does not know the base of that entry, and so finds a lost COMMIT by its tag.
 //! Transactions of a kind that keeps conflicting (`contention`) wait for each other (`queues`).
+//! A single transaction that keeps losing gets the write lock (`starvation`).
 
 pub(crate) mod concurrent;
 pub(crate) mod contention;
@@ -34,6 +35,7 @@ pub(crate) mod protocol;
 pub(crate) mod queues;
 pub(crate) mod result;
 pub(crate) mod short_calls;
+pub(crate) mod starvation;
 pub(crate) mod turns;
 pub(crate) mod writer_use;
 
@@ -65,6 +67,7 @@ use crate::{
             protocol::{Action, ConcurrentCall, LeaderCall, Reply},
             queues::ConflictQueues,
             short_calls::ShortCalls,
+            starvation::Starvation,
             turns::Turns,
             writer_use::WriterUse,
         },
@@ -87,6 +90,7 @@ pub(crate) struct Transactions {
     pub(crate) short_calls: ShortCalls,
     pub(crate) turns: Turns,
     pub(crate) contention: Contention,
+    pub(crate) starvation: Starvation,
     pub(crate) queues: ConflictQueues,
     /// Limits the calls of concurrent transactions that are queued for the writer.
     pub(crate) writer_queue: Arc<Semaphore>,

@@ -9,12 +9,20 @@ use crate::serving::transaction::contention::{
 
 impl Coordinator {
     /// Prepares the next statement to wait, if it keeps causing conflicts. Returns whether the
-    /// statement waits, for which even a query must run on the leader.
+    /// statement may wait, for which even a query must run on the leader.
     pub(super) fn take_precaution(&mut self, statement: &Statement, caller: &Caller) -> bool {
-        let contention = &self.transactions.contention;
         let may_write = caller.may_write && self.begin != Begin::ReadOnly;
         // A person's transaction, which releases the lock, must not keep others waiting.
-        if !self.is_concurrent || !may_write || caller.releases_lock || contention.is_empty() {
+        if !self.is_concurrent || !may_write || caller.releases_lock {
+            return false;
+        }
+        self.prepare_wait(statement) || self.transactions.starvation.is_announced(statement)
+    }
+
+    /// Takes the precaution for the statement's kind, and returns whether there is one.
+    fn prepare_wait(&mut self, statement: &Statement) -> bool {
+        let contention = &self.transactions.contention;
+        if contention.is_empty() {
             return false;
         }
         let kind = self.kind_of(statement);

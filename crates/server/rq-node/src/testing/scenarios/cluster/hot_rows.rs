@@ -130,3 +130,40 @@ async fn a_statement_waits_for_the_holder_of_the_lock_but_not_for_its_queue() {
     tokio::join!(biased; locking, concurrent);
     cluster.close().await;
 }
+
+/// Reads a counter and changes its row. If `is_disturbed`, an ordinary write changes the counter in
+/// between, unless the transaction keeps that write waiting. Returns whether the transaction commits.
+async fn edit(node: &Node, leader: &Node, id: u32, is_disturbed: bool) -> bool {
+    let mut client = begin(node, &[&format!("SELECT n FROM counters WHERE id = {id}")]).await;
+    let disturbance = async {
+        if is_disturbed {
+            done(leader, &[&format!("UPDATE counters SET n = n + 1 WHERE id = {id}")]).await;
+        }
+    };
+    let rest = async {
+        sleep(50 * PAUSE).await;
+        let update = format!("UPDATE counters SET writer = 1 WHERE id = {id}");
+        client.try_run(&update).await.is_ok() && client.try_run("COMMIT").await.is_ok()
+    };
+    tokio::join!(biased; disturbance, rest).1
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_commits_whatever_others_commit_and_wherever_it_is_retried() {
+    // The others edit another row, or run the very statements of the loser.
+    for (stride, other_id) in [(0, 1), (1, 1), (0, 0), (1, 0)] {
+        let (cluster, nodes) = three_nodes(|_| {}).await;
+        let leader = &nodes[0];
+        done(leader, &[COUNTERS]).await;
+        let mut conflicts = 0;
+        while !edit(&nodes[(1 + conflicts * stride) % 3], leader, 0, true).await {
+            conflicts += 1;
+            assert!(conflicts < 10, "stride {stride}, other row {other_id}");
+            for node in nodes.iter().cycle().take(24) {
+                assert!(edit(node, leader, other_id, false).await);
+            }
+        }
+        assert_eq!(conflicts, 7, "stride {stride}, other row {other_id}");
+        cluster.close().await;
+    }
+}
