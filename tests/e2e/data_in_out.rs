@@ -243,7 +243,8 @@ fn loading_an_invalid_database_changes_nothing() {
     assert_eq!(encrypted.status, 400);
     assert!(encrypted.text().contains("decrypt it first"), "{}", encrypted.text());
     // An unusable file is rejected before all of it is uploaded.
-    let dump = [b"-- MySQL dump 10.13\n".as_slice(), &[b'-'; 9000]].concat();
+    let dump =
+        [b"-- MySQL dump 10.13\n/*!40101 SET NAMES utf8 */;\n".as_slice(), &[b'-'; 9000]].concat();
     let request = Request::post("/db/load", dump).encode();
     let mut client = node.connect();
     client.send_bytes(&request[..request.len() - 5000]).unwrap();
@@ -298,6 +299,9 @@ fn a_sql_script_runs_unmodified() {
         "{}",
         refused.text()
     );
+    let converted = "BEGIN;\n--\n-- PostgreSQL database dump\n--\nUPDATE t SET x = true;\nCOMMIT;";
+    load(converted);
+    assert_eq!(node.value("SELECT sum(x) FROM t"), json!(2));
     let failed =
         load(&foreign.replace("MySQL", "our"))["results"][0]["error"].as_str().unwrap().to_owned();
     assert!(

@@ -140,7 +140,8 @@ fn validate(beginning: &[u8]) -> Result<(), String> {
         None => Ok(()),
         Some((database, line)) => Err(format!(
             "this is a dump of {database}, according to line {line}: convert it to SQLite's SQL dialect first, \
-             or export the tables as CSV and load those with rqctl load --table"
+             or export the tables as CSV and load those with rqctl load --table. If it is already converted, \
+             remove the comments at its start"
         )),
     }
 }

@@ -23,6 +23,8 @@ const DUMPS: [(&str, &str); 6] = [
     ("-- PostgreSQL database", "PostgreSQL"),
     ("-- Dumped from database version", "PostgreSQL"),
 ];
+/// The first words of statements that begin such dumps, and that SQLite does not have.
+const FOREIGN_COMMANDS: [&str; 5] = ["SET", "START", "LOCK", "USE", "COPY"];
 /// How many bytes at the start of a script are searched for the lines of [`DUMPS`].
 const HEAD_BYTES: usize = 512;
 
@@ -151,16 +153,57 @@ pub(super) fn add_error_position(result: &mut TimedOutcome, text: &str) {
 }
 
 /// The other database that a script was written for, if one of its first lines names it, and the number of that line.
+/// Converters keep those lines, so the script must also have some of that database's syntax.
 pub(super) fn dialect(text: &[u8]) -> Option<(&'static str, usize)> {
     let head = String::from_utf8_lossy(&text[..text.len().min(HEAD_BYTES)]);
+    if !has_foreign_syntax(&head) {
+        return None;
+    }
     let named = |line: &str| DUMPS.iter().find(|(words, _)| line.contains(words));
     let mut lines = head.lines().zip(1..);
     lines.find_map(|(line, number)| named(line).map(|(_, database)| (*database, number)))
 }
 
+fn has_foreign_syntax(head: &str) -> bool {
+    let mut is_first = true;
+    for token in tokens(head) {
+        let is_command =
+            token.text.starts_with('\\') || FOREIGN_COMMANDS.iter().any(|word| token.is_word(word));
+        // MySQL and MariaDB run the text of these comments.
+        let is_executable_comment = token.text.starts_with("/*!") || token.text.starts_with("/*M!");
+        if (is_first && is_command) || is_executable_comment || token.is_word("AUTO_INCREMENT") {
+            return true;
+        }
+        if token.is_significant() {
+            is_first = token.text == ";";
+        }
+    }
+    false
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_converted_dump_is_not_taken_for_its_original() {
+        let (postgres, mysql) = ("--\n-- PostgreSQL database dump\n--\n", "-- MySQL dump 10.13\n");
+        for (header, statements, expected) in [
+            (postgres, "SET statement_timeout = 0;", Some(("PostgreSQL", 2))),
+            (postgres, "\\restrict abc\n", Some(("PostgreSQL", 2))),
+            (postgres, "BEGIN; COPY t (a) FROM stdin;", Some(("PostgreSQL", 2))),
+            (mysql, "/*!40101 SET NAMES utf8 */;", Some(("MySQL", 1))),
+            (postgres, "-- SET lock_timeout = 0;\nINSERT INTO t VALUES (true);", None),
+            (mysql, "UPDATE t SET a = 'AUTO_INCREMENT';", None),
+            ("", "SET a = 1;", None),
+        ] {
+            assert_eq!(
+                dialect(format!("{header}{statements}").as_bytes()),
+                expected,
+                "{statements}"
+            );
+        }
+    }
 
     #[test]
     fn a_script_that_creates_shadow_tables_runs_on_a_copy() {
