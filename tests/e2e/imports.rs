@@ -92,6 +92,39 @@ fn ragged_rows_lose_no_value() {
 }
 
 #[test]
+fn empty_rows_above_the_header_are_skipped() {
+    let (place, text) = (Place::new(), ",\n\"\", \nk,v\na,1\n");
+    #[rustfmt::skip]
+    let cases = [
+        ["a.csv", text, "", "'a',1", "line 3 is the header"],
+        ["a.csv", text, "--ragged", "'a',1", "line 3 is the header"],
+        ["a.csv", text, "--ragged --columns k,v", "", "--header"],
+        ["a.csv", text, "--header 3 --columns k,v", "'a',1", ""],
+        ["a.csv", ",\n,\n", "--ragged", "", "a.csv:"],
+    ];
+    place.expect(None, &cases);
+    place.expect(Some("k TEXT, v INT"), &cases);
+}
+
+#[test]
+fn the_booleans_and_bytes_of_postgresql_are_converted_or_reported() {
+    let (place, text) = (Place::new(), "active,photo\nt,\\x00ff\nf,\\x\n");
+    #[rustfmt::skip]
+    place.expect(Some("active BOOLEAN, photo BLOB"), &[
+        ["a.csv", text, "", "1,x'00ff' 0,x''", "which is stored as a BLOB; use --type photo=TEXT"],
+        ["a.csv", text, "--type photo=TEXT", r"1,'\x00ff' 0,'\x'", ""],
+        ["a.tsv", "active\tphoto\nt\t\\\\x41\n", "", "1,x'41'", "stored as a BLOB"],
+        ["a.csv", "active,photo\nyes,\\x0\n", "", r"'yes','\x0'", "active: line 2 has \"yes\""],
+    ]);
+    #[rustfmt::skip]
+    place.expect(None, &[
+        ["a.csv", text, "", r"'t','\x00ff' 'f','\x'", "use --type active=BOOLEAN"],
+        ["a.csv", text, "--type active=BOOLEAN", r"1,'\x00ff' 0,'\x'", "use --type photo=BLOB"],
+        ["a.csv", text, "--type active=BOOLEAN --type photo=BLOB", "1,x'00ff' 0,x''", ""],
+    ]);
+}
+
+#[test]
 fn numbers_are_stored_exactly_or_the_decision_is_reported() {
     #[rustfmt::skip]
     Place::new().expect(None, &[

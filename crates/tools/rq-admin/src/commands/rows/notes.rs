@@ -26,7 +26,14 @@ pub(super) fn about(job: &Job, column: &Column, found: &ColumnStats, mark: Mark)
         Origin::Declared => subject.declared(),
         Origin::Chosen => None,
     };
-    let notes = [decision, subject.rounding(), subject.dropped_zeros(), subject.kept_prefix()];
+    let notes = [
+        decision,
+        subject.truths(),
+        subject.bytes(),
+        subject.rounding(),
+        subject.dropped_zeros(),
+        subject.kept_prefix(),
+    ];
     notes.into_iter().flatten().map(|note| format!("{}: {note}", column.name)).collect()
 }
 
@@ -164,6 +171,40 @@ impl Subject<'_> {
                 self.flag("ANY")
             )
         })
+    }
+
+    /// Reports the strings that a query would not treat as the truth values that they seem to be.
+    fn truths(&self) -> Option<String> {
+        let Self { found, column, .. } = self;
+        if column.kind == Kind::Truth {
+            return Some(format!(
+                "{}, which is stored as text, so SQL treats it as false; write true, false, t, f, 1 or 0",
+                has(found.non_truths.any()?)
+            ));
+        }
+        let first = found.truth_letters.any().filter(|letters| letters.count == found.values)?;
+        (column.origin == Origin::Inferred && !self.job.form.is_typed()).then(|| {
+            format!("TEXT, because {}; use {} to store 1 and 0", has(first), self.flag("BOOLEAN"))
+        })
+    }
+
+    /// Reports what becomes of PostgreSQL's notation for bytes.
+    fn bytes(&self) -> Option<String> {
+        let Self { found, column, .. } = self;
+        let first = found.postgres_bytes.any().filter(|_| !self.job.form.is_typed())?;
+        match column.origin {
+            Origin::Declared if column.decodes_bytes => Some(format!(
+                "{}, which is stored as a BLOB; use {} to keep the text",
+                has(first),
+                self.flag("TEXT")
+            )),
+            Origin::Inferred if first.count == found.values => Some(format!(
+                "TEXT, because {}; use {} if those are bytes",
+                has(first),
+                self.flag("BLOB")
+            )),
+            _ => None,
+        }
     }
 
     /// Reports a number that the column cannot hold exactly.

@@ -116,6 +116,11 @@ pub(super) struct ColumnStats {
     pub(super) byte_arrays: usize,
     /// Strings that look like escaped formulas.
     pub(super) escaped: Tally,
+    /// PostgreSQL's `t` and `f`, and the strings that are no truth value at all.
+    pub(super) truth_letters: Tally,
+    pub(super) non_truths: Tally,
+    /// Strings in PostgreSQL's notation for bytes.
+    pub(super) postgres_bytes: Tally,
 }
 
 impl ColumnStats {
@@ -147,6 +152,14 @@ impl ColumnStats {
         self.strings.add(text, line);
         if exact::is_escaped(text) {
             self.escaped.add(text, line);
+        }
+        if truth(text).is_none() {
+            self.non_truths.add(text, line);
+        } else if text.len() == 1 {
+            self.truth_letters.add(text, line);
+        }
+        if postgres_bytes(text.as_bytes()).is_some() {
+            self.postgres_bytes.add(text, line);
         }
     }
 
@@ -273,6 +286,19 @@ impl ColumnStats {
             "REAL"
         }
     }
+}
+
+/// Parses `true` and `false`, and PostgreSQL's `t` and `f`.
+pub(super) fn truth(text: &str) -> Option<bool> {
+    let spellings = [("true", true), ("t", true), ("false", false), ("f", false)];
+    spellings.into_iter().find(|(word, _)| word.eq_ignore_ascii_case(text)).map(|(_, value)| value)
+}
+
+/// Parses bytes as PostgreSQL exports them, such as `\x00ff`.
+pub(super) fn postgres_bytes(text: &[u8]) -> Option<Vec<u8>> {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    let pairs = text.strip_prefix(b"\\x")?.chunks(2);
+    pairs.map(|pair| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok()).collect()
 }
 
 /// Whether an unsigned number has an exponent but neither a point nor a sign. Programs print only large round numbers

@@ -10,6 +10,7 @@ use rq_rows::{
 use rq_sql::quote_identifier;
 use rq_terminal::{failure::Failure, results::first_rows};
 
+use super::stats::{postgres_bytes, truth};
 use crate::cli::ColumnType;
 
 /// The column of a rejects file that holds the reason. It is never inserted.
@@ -30,7 +31,7 @@ pub(super) enum Kind {
     Numeric,
     /// Like `Numeric`, but the numbers are floating-point.
     Real,
-    /// `true` and `false`, in any case, become 1 and 0.
+    /// `true` and `false`, and PostgreSQL's `t` and `f`, become 1 and 0, in any case.
     Truth,
     /// Strings that are numbers in JSON's notation become numbers.
     Any,
@@ -78,6 +79,8 @@ pub(super) struct Column {
     pub(super) origin: Origin,
     /// Whether it is declared as BLOB.
     holds_blobs: bool,
+    /// Whether PostgreSQL's notation for bytes, such as `\x00ff`, becomes a BLOB.
+    pub(super) decodes_bytes: bool,
 }
 
 /// The table that rows are inserted into.
@@ -102,13 +105,22 @@ impl Column {
         let upper = type_name.to_uppercase();
         let has = |parts: &[&str]| parts.iter().any(|part| upper.contains(part));
         let holds_blobs = has(&["BLOB"]) && !has(&["INT", "CHAR", "CLOB", "TEXT"]);
-        Self { name, kind: Kind::of(&type_name), type_name, origin, holds_blobs }
+        Self {
+            name,
+            kind: Kind::of(&type_name),
+            type_name,
+            origin,
+            holds_blobs,
+            decodes_bytes: holds_blobs,
+        }
     }
 
     /// Creates a column whose type the user chose.
     fn chosen(name: &str, type_name: &str, is_typed: bool) -> Self {
         if !type_name.eq_ignore_ascii_case(ANY) {
-            return Self::new(name.to_owned(), type_name.to_owned(), Origin::Chosen);
+            let mut column = Self::new(name.to_owned(), type_name.to_owned(), Origin::Chosen);
+            column.decodes_bytes &= !is_typed;
+            return column;
         }
         let kind = if is_typed { Kind::Plain } else { Kind::Any };
         Self { kind, ..Self::new(name.to_owned(), String::new(), Origin::Chosen) }
@@ -151,6 +163,11 @@ impl Column {
     /// Converts a value for sending: numbers are normalized to SQL syntax.
     pub(super) fn value(&self, value: Value, mark: Mark, is_mixed: bool) -> Result<Value, String> {
         let Value::Text(bytes) = &value else { return Ok(value) };
+        if self.decodes_bytes
+            && let Some(blob) = postgres_bytes(bytes)
+        {
+            return Ok(Value::Blob(blob));
+        }
         let is_integer = || bytes.iter().all(u8::is_ascii_digit) && !bytes.is_empty();
         if self.kind == Kind::Plain || self.origin != Origin::Chosen && is_integer() {
             return Ok(value);
@@ -160,11 +177,7 @@ impl Column {
             return Ok(exact::number(&text).unwrap_or(value));
         }
         if self.kind == Kind::Truth {
-            return Ok(match text.to_ascii_lowercase().as_str() {
-                "true" => Value::Integer(1),
-                "false" => Value::Integer(0),
-                _ => value,
-            });
+            return Ok(truth(&text).map_or(value, |is_true| Value::Integer(is_true.into())));
         }
         let wrong =
             |reason: String| Err(format!("column {}: {text:?} is not a number{reason}", self.name));
@@ -224,8 +237,11 @@ impl Table {
     /// A type contradicts that of an existing column.
     pub(super) fn adapt(&mut self, form: &FileFormat, types: &[ColumnType]) -> Result<(), String> {
         (self.types, self.is_typed) = (types.to_vec(), form.is_typed());
-        for column in self.columns.iter_mut().filter(|_| form.is_exact) {
-            column.kind = Kind::Plain;
+        for column in &mut self.columns {
+            column.decodes_bytes &= !self.is_typed;
+            if form.is_exact {
+                column.kind = Kind::Plain;
+            }
         }
         for ColumnType { column, type_name } in types {
             let Some(index) = self.position(column) else { continue };

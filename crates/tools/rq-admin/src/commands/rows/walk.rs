@@ -125,8 +125,22 @@ impl Walk {
 
     /// Consumes the header, and returns the column names and the header's line. Keeps its text if it has these names.
     fn read_header(&mut self) -> Result<(Vec<String>, usize), FileError> {
-        let row = self.header_row(self.options.header.unwrap_or(1))?;
+        let mut row = self.header_row(self.options.header.unwrap_or(1))?;
+        let first_line = row.line;
+        // A spreadsheet saves the empty rows above a table as delimiters.
+        while row.values.iter().all(|value| name(value).is_empty()) && !self.is_exact {
+            if !self.options.columns.is_empty() {
+                let reason = "this line has no column names; give the line of the header with --header, or use --no-header";
+                return Err(FileError::line(row.line, reason));
+            }
+            row = self.header_row(row.line + 1)?;
+        }
         let line = row.line;
+        if line != first_line {
+            self.notes.push(format!(
+                "line {line} is the header, because the lines above it are empty; use --no-header if it is data"
+            ));
+        }
         self.is_spaced =
             !self.options.keep_spaces && !self.options.trim && self.reader.skip_spaces_like(&row);
         if self.is_spaced {
