@@ -34,15 +34,9 @@ pub fn access(sql: &str) -> Access {
     }
 }
 
-/// Whether a text that holds one statement is a `DELETE`, a `DROP TABLE` or a `DROP INDEX`.
+/// Whether a text that holds one statement is a `DELETE` or a `DROP`.
 pub fn frees_space(sql: &str) -> bool {
-    match main_keyword(sql) {
-        Some(keyword) if keyword.eq_ignore_ascii_case("drop") => {
-            let object = tokens(sql).filter(Token::is_significant).nth(1);
-            object.is_some_and(|object| object.is_word("table") || object.is_word("index"))
-        }
-        keyword => keyword.is_some_and(|keyword| keyword.eq_ignore_ascii_case("delete")),
-    }
+    main_keyword(sql).is_some_and(|keyword| is_among(&["delete", "drop"], keyword))
 }
 
 /// The keyword that says what a statement does.

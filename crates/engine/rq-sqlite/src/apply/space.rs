@@ -12,6 +12,9 @@
 //! is *deferred* with all that follow it, and the leader proposes them again. So a request fails
 //! only when it had the whole budget, and the entry as a whole has no more than that.
 //!
+//! A statement also fails if it enlarges the database into the last megabyte of the capacity. Even
+//! a `DELETE` can do that, through a trigger.
+//!
 //! The budget assumes an empty WAL. A node whose WAL is in the way fails locally, and calls
 //! [`Writer::empty_wal`](crate::Writer::empty_wal).
 //!
@@ -28,6 +31,9 @@ use crate::{entry::SpaceLimit, error::SqliteError, file::raw::RawPages, vfs::dis
 
 /// A statement journal of this size stays in memory.
 const JOURNAL_IN_MEMORY_BYTES: u64 = 64 << 10;
+/// The database never grows into this much of the capacity, so that a deletion always has space.
+/// This is part of the apply rules.
+const DELETION_RESERVE_BYTES: u64 = 1 << 20;
 /// The WAL leaves this fraction of the space beside the database to other files.
 const CHECKPOINT_MARGIN_DIVISOR: u64 = 4;
 
@@ -64,8 +70,22 @@ impl SpaceLimits {
 
     /// The error for the running statement, if the transaction has exceeded its budget.
     pub(crate) fn excess(&self, writer: &Connection) -> Option<SqlError> {
-        let limit = self.cluster.as_ref().filter(|_| SpaceCounter::of(writer).is_exceeded())?;
-        let message = limit.exceeded(self.database_bytes).to_string();
+        let limit = self.cluster.as_ref()?;
+        let exceeded = limit.exceeded(self.database_bytes);
+        let size_max = limit.capacity.saturating_sub(DELETION_RESERVE_BYTES);
+        let message = if SpaceCounter::of(writer).is_exceeded() {
+            exceeded.to_string()
+        } else if database_bytes(writer) > size_max.max(self.database_bytes) {
+            format!(
+                "database or disk is full: the request would enlarge the database, and node {} \
+                 keeps its last {} kB for deletions. If a trigger or a full-text index writes \
+                 during a DELETE, drop that first; see rqctl runbook full-disk",
+                exceeded.node,
+                exceeded.free / 1000
+            )
+        } else {
+            return None;
+        };
         Some(SqlError { kind: ErrorKind::Budget, message, origin: Origin::Write })
     }
 

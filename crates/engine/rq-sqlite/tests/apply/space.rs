@@ -224,6 +224,24 @@ fn a_transaction_has_one_budget_in_its_dry_run_and_in_its_entry() {
 }
 
 #[test]
+fn the_trigger_of_a_delete_cannot_take_the_space_that_is_kept_for_deletions() {
+    let mut engine = Engine::new();
+    engine.execute(&TABLES);
+    let audit = "INSERT INTO small VALUES (zeroblob(20000))";
+    engine.execute(&[&format!("CREATE TRIGGER audit AFTER DELETE ON t BEGIN {audit}; END")]);
+    let size = engine.parts().writer.database_bytes();
+    let mut run = |sql| {
+        let space = Some(SpaceLimit { node: "n2".to_owned(), capacity: size + MIB });
+        let item = Item { space, ..Item::requests(vec![execute(&[sql])]) };
+        summary(&engine.apply(&item).requests)
+    };
+    let refusal = run("DELETE FROM t WHERE id = 1");
+    assert!(refusal.contains("If a trigger") && refusal.contains("node n2"), "{refusal}");
+    assert_eq!([run("DROP TRIGGER audit"), run("DELETE FROM t WHERE id = 1")], ["ok", "ok"]);
+    assert_eq!(engine.parts().writer.database_bytes(), size);
+}
+
+#[test]
 fn a_member_that_its_group_has_no_space_for_is_committed_alone() {
     let mut replicas = Replicas::new();
     let limit = replicas.limit();

@@ -46,7 +46,7 @@ const CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) enum SpaceUse {
     /// The work writes nothing.
     Neutral,
-    /// The only writes are `DELETE`, `DROP TABLE`, `DROP INDEX` or the steps of a shrink.
+    /// The only writes are `DELETE`, `DROP` or the steps of a shrink.
     Frees,
     /// The work may enlarge the database.
     Grows,
@@ -315,7 +315,7 @@ mod tests {
             (&["ALTER TABLE t DROP COLUMN x"], SpaceUse::Grows),
             (&["DELETE FROM t; VACUUM"], SpaceUse::Grows),
             (&["DELETE FROM t; PRAGMA user_version = 2"], SpaceUse::Grows),
-            (&["DROP VIEW v"], SpaceUse::Grows),
+            (&["DROP TRIGGER a"], SpaceUse::Frees),
             (&["SELECT 1"], SpaceUse::Grows),
         ] {
             let statements: Vec<_> = strings.iter().map(|sql| Statement::new(*sql)).collect();

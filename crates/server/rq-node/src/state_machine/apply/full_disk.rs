@@ -11,7 +11,7 @@ use crate::state_machine::{apply::durability::Durability, history::History};
 /// cancelling more would not help.
 const CANCELLING_ATTEMPTS: u32 = 3;
 /// The unit in which the history gives up its space.
-const RELEASED_BYTES_MIN: u64 = 128 << 10;
+const RELEASED_BYTES_MIN: u64 = 64 << 10;
 
 /// The efforts to free space for one entry.
 #[derive(Default)]
@@ -32,12 +32,6 @@ impl SpaceRecovery {
             return false;
         }
         self.attempts = self.attempts.saturating_add(1);
-        if self.attempts > 1 {
-            history.release_space(needed_bytes(entry, writer.database_bytes()));
-            // The history stays if it is too small for that. But most entries need far less than
-            // their budget, so each attempt also asks for twice as much as the last.
-            history.release_space(RELEASED_BYTES_MIN << self.attempts.min(32));
-        }
         match writer.empty_wal(self.attempts <= CANCELLING_ATTEMPTS) {
             Ok(_) => {}
             Err(error) if error.kind == LocalKind::DiskFull => {}
@@ -46,7 +40,16 @@ impl SpaceRecovery {
                 return false;
             }
         }
-        self.attempts <= 2
+        // Only now is the free space known, because the failed attempt has given its own back.
+        if self.attempts > 1 {
+            history.release_space(needed_bytes(entry, writer.database_bytes()));
+        }
+        // The history stays if it is too small for the whole budget. But most entries need far
+        // less, so each further attempt removes twice as much of the history as the last.
+        if self.attempts > 2 {
+            history.release_bytes(RELEASED_BYTES_MIN << self.attempts.min(32));
+        }
+        self.attempts <= 3
     }
 }
 

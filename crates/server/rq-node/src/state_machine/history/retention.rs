@@ -114,6 +114,12 @@ impl History {
         }
     }
 
+    /// Removes this many bytes of the oldest records, or all if there are fewer.
+    pub(crate) fn release_bytes(&self, bytes: u64) {
+        let used = lock(&self.state).used_bytes();
+        self.shrink_to(used.saturating_sub(bytes), SHORT_OF_SPACE);
+    }
+
     /// The disk space that the history takes, and would give up for writes.
     pub(crate) fn used_bytes(&self) -> u64 {
         self.used_bytes.load(Ordering::Relaxed)

@@ -4,7 +4,7 @@
 //! `RQ_DISK_SCHEDULES` sets the number of random clusters, and `RQ_SEED` the seed of the first.
 
 use futures_util::future::join_all;
-use rq_sql::{Outcome, messages::SpaceExceeded};
+use rq_sql::{ErrorKind, Outcome};
 
 use crate::{
     Error, Impairment, Level, Options,
@@ -64,7 +64,7 @@ impl Story {
         let Life { node, host, .. } = self.life(position);
         match execute(node, host, write(&[sql]), 20_000).await {
             Ok(written) => match &written.results[0].outcome {
-                Outcome::Error(error) if SpaceExceeded::matches(&error.message) => {
+                Outcome::Error(error) if error.kind == ErrorKind::Budget => {
                     Verdict::OverBudget(error.message.clone())
                 }
                 Outcome::Error(error) => panic!("{sql}: {error}"),
