@@ -35,6 +35,9 @@ use crate::base::options::Recording;
 /// How long recording continues after the last subscriber has left, so that it can reconnect without a gap.
 const LINGER_TIME: Duration = Duration::from_secs(600);
 
+/// Records that no delivery needs take at most this fraction of the space that is free without them.
+const SPACE_PER_RECORD_BYTE: u64 = 4;
+
 /// The file that stores the last entry whose changes were delivered.
 const DELIVERED: &str = "delivered";
 
@@ -363,19 +366,25 @@ impl ChangeListener for Changes {
         };
         let state = &mut *lock(&self.state);
         // If the gap before this entry could not be written, a record here would hide that changes are missing.
-        let Some(store) = state.store.as_mut().filter(|_| !state.has_failed) else { return };
+        let has_failed = state.has_failed;
+        let Some(store) = state.store.as_mut() else { return };
+        let free = self.files.free_space(&self.directory).unwrap_or(u64::MAX);
+        let affordable = free.saturating_add(store.bytes()) / SPACE_PER_RECORD_BYTE;
+        // Only whole files can be removed.
+        store.limit_file_size(affordable / 2);
         let written = match payload {
+            _ if has_failed => Ok(()),
             Some(payload) => store.append(entry.index, &payload),
             None => store.withdraw(entry.index),
         };
-        let written = written.and_then(|()| {
-            store.limit(self.recording.bytes_max, |last, bytes| {
-                let is_needed = self.recording.keeps_undelivered
-                    && state.delivered.is_none_or(|delivered| delivered < last);
-                is_needed && self.files.free_space(&self.directory).is_ok_and(|free| bytes < free)
-            })
+        let Recording { bytes_max, keeps_undelivered, .. } = self.recording;
+        let limited = store.limit(bytes_max.min(affordable), |last, bytes| {
+            let is_needed =
+                keeps_undelivered && state.delivered.is_none_or(|delivered| delivered < last);
+            let fits = || self.files.free_space(&self.directory).is_ok_and(|free| bytes < free);
+            is_needed && (bytes <= bytes_max || fits())
         });
-        self.warn_on_failure(state, written);
+        self.warn_on_failure(state, written.and(limited));
     }
 
     fn committed(&self, entry: EntryId) {
@@ -640,5 +649,24 @@ mod tests {
         apply(&changes, 2);
         apply(&changes, 3);
         assert_eq!(read(&mut subscription), [2, 3]);
+    }
+
+    #[test]
+    fn a_nearly_full_disk_keeps_only_the_undelivered_records() {
+        let directory = tempfile::tempdir().unwrap();
+        let files = crate::testing::simulator::world::Disks::new().files;
+        files.set_free_space(Some(1 << 20));
+        let recording = Recording { always: true, keeps_undelivered: true, ..Recording::default() };
+        let changes = Changes::new(Arc::new(files), directory.path().join("changes"), recording);
+        let record = |index| {
+            let entry = EntryId { term: 1, index };
+            assert!(changes.listens(entry));
+            changes.changes(entry, 0, Err(&"x".repeat(100_000)));
+            changes.committed(entry);
+            lock(&changes.state).store.as_ref().unwrap().bytes()
+        };
+        assert!((1..=30).map(record).max() > Some(3_000_000));
+        changes.record_delivered(30);
+        assert!(record(31) < 1_000_000);
     }
 }

@@ -19,6 +19,8 @@ use rq_storage::{File, Files};
 
 /// File size in bytes at which a new file is started.
 const FILE_BYTES: u64 = 16 << 20;
+/// On a nearly full disk, the files are smaller, but have at least this size.
+const FILE_BYTES_MIN: u64 = 64 << 10;
 /// The size of a record's header, in bytes.
 const HEADER_BYTES: usize = 16;
 /// The maximum length of a record's payload. A longer one indicates corruption.
@@ -35,6 +37,8 @@ pub(super) struct Store {
     last: Option<(u64, u64)>,
     /// The offset up to which readers may read the last file.
     visible: u64,
+    /// The size at which a new file is started.
+    file_bytes: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -100,7 +104,8 @@ impl Store {
         } else {
             files.create_directory(&directory)?;
         }
-        let mut store = Self { files, directory, segments, last: None, visible: 0 };
+        let mut store =
+            Self { files, directory, segments, last: None, visible: 0, file_bytes: FILE_BYTES };
         while store.segments.back().is_some_and(|segment| segment.after > applied) {
             store.remove(store.segments.len() - 1)?;
         }
@@ -146,7 +151,7 @@ impl Store {
     /// Writes a record. It replaces one of the same entry, and can be read after [`commit`](Self::commit).
     pub(super) fn append(&mut self, index: u64, payload: &[u8]) -> io::Result<()> {
         self.withdraw(index)?;
-        if self.segments.back().is_none_or(|segment| segment.end >= FILE_BYTES) {
+        if self.segments.back().is_none_or(|segment| segment.end >= self.file_bytes) {
             self.begin_file(index - 1)?;
         }
         let Some(segment) = self.segments.back_mut() else { return Ok(()) };
@@ -158,10 +163,19 @@ impl Store {
         record.extend(payload);
         let checksum = crc32c::crc32c(&record[4..]);
         record[..4].copy_from_slice(&checksum.to_le_bytes());
-        segment.file.write_at(&record, segment.end)?;
+        if let Err(error) = segment.file.write_at(&record, segment.end) {
+            // A part of the record may have taken the last free space.
+            drop(segment.file.set_length(segment.end));
+            return Err(error);
+        }
         self.last = Some((index, segment.end));
         segment.end += record.len() as u64;
         Ok(())
+    }
+
+    /// Starts a new file at this size from now on, if that is less than the usual size.
+    pub(super) fn limit_file_size(&mut self, bytes: u64) {
+        self.file_bytes = bytes.clamp(FILE_BYTES_MIN, FILE_BYTES);
     }
 
     /// Removes the record of this entry, if there is one.
