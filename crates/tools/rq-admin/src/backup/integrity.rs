@@ -251,8 +251,17 @@ fn integrity_error(name: &str, error: &AdoptError) -> Failure {
         return failure;
     }
     let exit = if matches!(error, AdoptError::Io(_)) { Exit::Failed } else { Exit::Invalid };
-    Failure::new(exit, format!("{name}: {error}"))
+    // SQLite lists every page of a lost tree, which would hide the advice that follows.
+    let text = error.to_string();
+    let mut lines = Vec::from_iter(text.lines().take(PROBLEM_LINES_MAX + 1));
+    if let Some(further) = lines.get_mut(PROBLEM_LINES_MAX) {
+        *further = "and further problems";
+    }
+    Failure::new(exit, format!("{name}: {}", lines.join("\n")))
 }
+
+/// The most lines of an integrity check that an error shows.
+const PROBLEM_LINES_MAX: usize = 8;
 
 pub(crate) fn scratch_error(error: &io::Error) -> Failure {
     let message = format!("temporary directory: {error}; set TMPDIR to another directory");

@@ -467,6 +467,9 @@ fn unreadable(mut error: SqliteError, what: &str) -> LocalError {
     if error.message.starts_with("no query solution") {
         error.message.push_str(", because a collation of the application is missing; back up the database as a SQLite file");
     }
+    if error.local_kind() == Some(crate::LocalKind::Corrupt) {
+        error.message.push_str("; see rqctl runbook damaged-file");
+    }
     error.into_local(format!("reading {what} to write it as SQL"))
 }
 

@@ -26,7 +26,8 @@ use crate::{
 
 /// The error of each request of a skipped entry.
 pub(crate) const SKIPPED: &str = "not done: the log entry with this request failed on every node, and was skipped. \
-                                  It may have held other requests too; a node's log names the cause";
+                                  It may have held other requests too; a node's log names the cause. \
+                                  If rqctl status reports damage, follow: rqctl runbook damaged-file";
 
 /// Takes the place of the failure in the promise for a cancelled entry.
 const CANCELLED: &str = "a user has cancelled it";
