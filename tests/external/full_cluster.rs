@@ -148,7 +148,8 @@ fn a_vacuum_needs_the_space_on_every_voter() {
 fn a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again() {
     let mut cluster = SmallCluster::start("4MiB");
     cluster.leave_free(2, MB);
-    cluster.write("INSERT INTO events (payload) VALUES (zeroblob(30000000))");
+    let text = cluster.write("INSERT INTO events (payload) VALUES (randomblob(60000000))").text();
+    assert!(text.contains("rows_affected"), "{text}");
     let desk = &cluster.desk;
     wait_until("n3 is stalled", || desk.run("rqctl status").1.contains("could not be applied"));
     let batch = "timeout 100 rqctl batch 'DELETE FROM events WHERE id > 5000' --yes --max-lag 1ms";
