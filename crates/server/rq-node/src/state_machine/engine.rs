@@ -53,6 +53,8 @@ const WAL_FILE_BYTES_KEPT: u64 = 256 << 20;
 const RECLAIM_INTERVAL: Duration = Duration::from_secs(1);
 /// The database file must be able to shrink by this many bytes to be worth a checkpoint.
 const RECLAIM_BYTES_MIN: u64 = 256 << 10;
+/// The minimum interval between two warnings of failed checkpoints.
+const CHECKPOINT_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The components that work on the database file.
 pub(crate) struct Engine {
@@ -73,8 +75,8 @@ pub(crate) struct Engine {
     pub(crate) opened_at: Option<u64>,
     /// The last entry up to that one that may have changed the database. Set once the log is open.
     pub(crate) last_change_at_opening: OnceLock<u64>,
-    /// Whether the last checkpoint has failed.
-    is_checkpoint_failing: AtomicBool,
+    /// When a failed checkpoint was last logged.
+    checkpoint_warned_at: Mutex<Option<Instant>>,
     /// How many times the WAL file was found too large.
     checks: AtomicU64,
     /// The size of the WAL at the last check, in bytes.
@@ -137,7 +139,7 @@ impl Engine {
             wal,
             opened_at: opened.state.applied.filter(|_| opened.is_as_left).map(|id| id.index),
             last_change_at_opening: OnceLock::new(),
-            is_checkpoint_failing: AtomicBool::new(false),
+            checkpoint_warned_at: Mutex::default(),
             incoming_loads,
             commits,
             parking,
@@ -314,13 +316,13 @@ impl Engine {
     fn run_checkpoint(&self, growth_max: u64, file_bytes_max: u64) {
         let began = Instant::now();
         self.metrics.checkpoints.add(1);
-        let result = self.checkpoint(growth_max, file_bytes_max);
-        let has_failed_before = self.is_checkpoint_failing.swap(result.is_err(), Ordering::Relaxed);
-        if let Err(error) = result {
+        if let Err(error) = self.checkpoint(growth_max, file_bytes_max) {
             self.durability.record_failure(&error);
             self.metrics.checkpoint_errors.add(1);
             // A checkpoint is repeated many times a second, and the log may be on the full disk too.
-            if !has_failed_before {
+            let mut warned_at = lock(&self.checkpoint_warned_at);
+            if warned_at.is_none_or(|time| time.elapsed() >= CHECKPOINT_WARNING_INTERVAL) {
+                *warned_at = Some(began);
                 tracing::warn!(component = "db-checkpoint", "checkpoint failed: {error}");
             }
         }
