@@ -159,6 +159,7 @@ fn a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again() {
     let mut stuck = cluster.nodes.pop().unwrap();
     stuck.kill();
     std::fs::remove_dir_all(stuck.directory()).unwrap();
+    cluster.desk.ok("rqsh -c '.snapshot 1'");
     let flags =
         ["-node-id", "n3", "-limit-free-space", "4MiB", "-join", cluster.nodes[0].raft_addr()];
     let replacement = cluster.disks[2].builder(&flags).start();
