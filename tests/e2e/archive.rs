@@ -652,7 +652,7 @@ fn the_archive_starts_without_space_for_a_snapshot_or_a_restore_test() {
     assert!(run(&["archive", "show", "s3://backups/db"]).contains("only the checksums of tx"));
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("restored.sqlite");
-    let restored = run(&["restore", "run", "s3://backups/db", "--to", file.to_str().unwrap()]);
+    let restored = run(&["restore", "run", "s3://backups/db/", "--to", file.to_str().unwrap()]);
     assert!(restored.contains("passed the integrity check"), "{restored}");
     assert!(file.metadata().unwrap().len() > 9_000_000);
 }

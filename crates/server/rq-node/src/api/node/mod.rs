@@ -187,10 +187,10 @@ impl Node {
 impl Inner {
     fn is_ready(&self) -> bool {
         let view = self.replication.consensus.view();
-        view.leader.is_some()
-            && !view.pending
-            && !(view.leads && self.serving.writes.awaits_initial_database.load(Ordering::Relaxed))
-            && !self.serving.writes.fetches_initial_database.load(Ordering::Relaxed)
+        let writes = &self.serving.writes;
+        let lacks_initial_database = writes.fetches_initial_database.load(Ordering::Relaxed)
+            || (view.leads && writes.awaits_initial_database.load(Ordering::Relaxed));
+        view.leader.is_some() && !view.pending && !lacks_initial_database
             && self.has_caught_up(&view)
             // The repeated copies during an upgrade must not take a node out of service.
 && (self.state.progress.awaits_copy() || !self.replication.receiver.is_needed(self.state.progress.applied().index))
