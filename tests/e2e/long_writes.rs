@@ -214,9 +214,16 @@ fn a_write_that_is_committed_after_ctrl_c_is_reported() {
 fn a_cancel_drops_no_other_queued_write() {
     // Three requests make one batch, however slowly they arrive.
     let queue = ["-write-queue-batch-size", "3", "-write-queue-timeout", "1h"];
+    let single = Node::builder().flags(NO_STEP_LIMIT).flags(queue).errors_expected().start();
+    cancel_beside_queued_writes(&single, &[&single]);
     let cluster = Cluster::builder(2).flags(NO_STEP_LIMIT).flags(queue).errors_expected().start();
     let (leader, follower) =
         (cluster.node(cluster.wait_leader()), cluster.node(cluster.a_follower()));
+    cancel_beside_queued_writes(leader, &[leader, follower]);
+}
+
+/// Cancels long writes that share an entry with the queued writes of each of `nodes`.
+fn cancel_beside_queued_writes(leader: &Node, nodes: &[&Node]) {
     leader.execute(TABLES);
     let insert = |value: u32| format!("INSERT INTO small VALUES ({value})");
     let enqueue = |node: &Node, requests: [Value; 3]| {
@@ -229,7 +236,7 @@ fn a_cancel_drops_no_other_queued_write() {
         wait_until("the queued rows arrive", || leader.value(rows) == expected);
         leader.execute(r#"["DELETE FROM small"]"#);
     };
-    for node in [leader, follower] {
+    for &node in nodes {
         // The long write is in the queue's own batch.
         let long_request = json!([insert(3), ENDLESS]);
         enqueue(node, [json!([insert(1), insert(2)]), long_request, json!([insert(4)])]);

@@ -6,8 +6,8 @@ use rq_security::Permission;
 use rq_sql::{ErrorKind, Outcome, ResultSink, messages::NotAuthorized};
 
 use crate::{
-    Error, Level, LongRead, Member, Node, Request, RequestKind, RunningRead, ServiceReport,
-    TimedOutcome,
+    ClientScope, Error, Level, LongRead, Member, Node, Request, RequestKind, RunningRead,
+    ServiceReport, TimedOutcome,
     api::node::Inner,
     base::{
         command::tag::Tag,
@@ -378,7 +378,12 @@ impl Node {
         if consensus.is_alone() || (leads && memory.check_forwardable(&request.statements).is_err())
         {
             // No second attempt is possible, so the request need not be copied.
-            let tag = inner.can_tag(&request).then(|| inner.tag_for_status(route));
+            let can_tag = inner.can_tag(&request);
+            let scope = ClientScope::current();
+            if can_tag && scope.origin().is_some_and(|origin| origin.queued_requests > 0) {
+                return Box::pin(inner.run_queued_batch(request, route)).await;
+            }
+            let tag = can_tag.then(|| inner.tag_for_status(route));
             return inner.run_here(request, tag, ROUND_TIMEOUT).await;
         }
         inner.run_on_leader(&request, route).await

@@ -23,7 +23,7 @@ use crate::{
     api::node::Inner,
     base::command::tag::Tag,
     replication::rpc::forward::{Attempt, Leader},
-    serving::write::parts,
+    serving::{read::ROUND_TIMEOUT, write::parts},
     state_machine::apply::attempts::AttemptStatus,
 };
 
@@ -42,6 +42,24 @@ impl Inner {
             attempts.new_tag(self.control.membership.process, self.replication.consensus.term());
         attempts.clients.record(tag, route.credentials.as_ref().map(Credentials::username));
         tag
+    }
+
+    /// Runs a batch of the queue on this leader, without a second attempt. After a cancel, the queue
+    /// must learn which statement was running, so that it can send the other requests again.
+    pub(super) async fn run_queued_batch(
+        &self,
+        request: Request,
+        route: &Route,
+    ) -> Result<AcceptedRequest<'_>, Error> {
+        let attempts = self.state.engine.applier.attempts();
+        let watched =
+            attempts.watch(self.control.membership.process, self.replication.consensus.term());
+        attempts.clients.record(watched.tag, route.credentials.as_ref().map(Credentials::username));
+        let result = self.run_here(request, Some(watched.tag), ROUND_TIMEOUT).await;
+        if matches!(result, Err(Error::Cancelled)) {
+            ClientScope::current().set_cancel_target(watched.cancel_target());
+        }
+        result
     }
 
     /// Makes one tagged attempt; see the module documentation.
