@@ -83,3 +83,38 @@ fn a_node_with_data_starts_without_its_backup_directory() {
     fs::remove_file(desk.path("share")).unwrap();
     wait_until("the backups continue", || desk.path("share/backups/db").exists());
 }
+
+#[test]
+fn the_check_fails_on_an_unusable_archive_directory() {
+    let desk = Desk::new();
+    desk.ok("touch file; rqd -check -archive archive data");
+    desk.expect("rqd -check -archive file/archive data", 1, "-archive: cannot write to");
+}
+
+#[test]
+fn an_empty_cluster_serves_no_query_and_no_backup_while_it_fetches_its_database() {
+    let desk = Desk::new();
+    // This store accepts connections, and never responds.
+    let store = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let backup = serde_json::json!({"version": 1, "type": "s3", "timeout": "10m", "sub": {
+        "endpoint": format!("http://{}", store.local_addr().unwrap()), "region": "test",
+        "access_key_id": "key", "secret_access_key": "secret", "force_path_style": true,
+        "bucket": "backups", "path": "db.gz",
+    }});
+    std::fs::write(desk.path("restore.json"), backup.to_string()).unwrap();
+    let addresses = [rq_tests::free_addresses(), rq_tests::free_addresses()];
+    let peers = addresses.each_ref().map(|(_, raft)| raft.as_str()).join(",");
+    let restore = desk.name("restore.json");
+    let mut nodes = addresses.map(|(http, raft)| {
+        let flags = ["-auto-restore", &restore, "-bootstrap-expect", "2", "-join", &peers];
+        Node::builder().addresses(&http, &raft).flags(flags).errors_expected().spawn()
+    });
+    wait_until("there is a leader", || nodes.iter().all(|node| node.log().contains("now Leader")));
+    for node in &nodes {
+        for target in ["/db/backup", "/db/query?q=SELECT+1"] {
+            let response = node.get(target);
+            assert!(response.text().contains("not ready"), "{target}: {}", response.text());
+        }
+    }
+    nodes.iter_mut().for_each(Node::kill);
+}

@@ -25,6 +25,7 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
         internode(config),
         secret(config),
         backups::read_with(config, |text, variable| BackupConfig::check(text, variable)).map(drop),
+        archive_directory(config),
         restore::read(config).map(drop),
         discovery::read(config).map(drop),
         change_data_capture(config),
@@ -37,6 +38,16 @@ fn users(config: &Config) -> Result<(), String> {
     let users = super::users(config.credentials.as_deref())?;
     super::warn_if_open(config, &users);
     cluster::credentials(&config.cluster.join_as, &users).map(drop)
+}
+
+/// Checks that an archive in a local directory could be written.
+fn archive_directory(config: &Config) -> Result<(), String> {
+    let location = config.archive.write.as_ref().map(ToString::to_string);
+    let Some(directory) = location.filter(|location| location.starts_with('/')) else {
+        return Ok(());
+    };
+    rq_blob::check_writable(directory.as_ref())
+        .map_err(|error| format!("-archive: cannot write to {directory}: {error}"))
 }
 
 fn https(config: &Config) -> Result<(), String> {
