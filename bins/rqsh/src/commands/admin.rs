@@ -104,7 +104,8 @@ pub(super) fn execute(
     result.map_err(|failure| match (failure.exit, effect) {
         (Exit::Interrupted, Effect::Changes) => Failure::new(
             Exit::Interrupted,
-            "interrupted; the change may still take effect, see .status",
+            "interrupted; the change may still take effect, see .status. If rqctl query list \
+             shows a write, rqctl query cancel stops it",
         ),
         _ => failure,
     })?;

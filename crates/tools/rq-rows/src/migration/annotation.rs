@@ -61,6 +61,12 @@ impl Annotation {
         Some(match (prefix, words.as_slice()) {
             (_, ["up", options @ ..]) if options.iter().all(is_option) => Self::Up,
             (_, ["down", options @ ..]) if options.iter().all(is_option) => Self::Down,
+            // A sentence, such as "migrate: up to version 2".
+            ("migrate:", ["up" | "down", next, ..])
+                if rest.starts_with(char::is_whitespace) && !next.contains(':') =>
+            {
+                return None;
+            }
             (_, ["up" | "down", ..]) => Self::MalformedSection,
             // An ordinary comment, such as "migrate: add a column".
             ("migrate:", _) if rest.starts_with(char::is_whitespace) => return None,

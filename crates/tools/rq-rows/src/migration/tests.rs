@@ -35,6 +35,7 @@ fn down_sections_become_empty_lines() {
             ";\nA; -- it's\n.print it's\n;\n",
         ),
         ("-- +goose Up\n-- +goose Down\n-- +goose ENVSUB ON\n-- Down\nB;", ";\n;\n\n\n"),
+        ("-- migrate:up\n-- migrate: up to 2\nA;", ";\n-- migrate: up to 2\nA;"),
         ("-- migrate:up\n-- migrate: add a table\nA;", ";\n-- migrate: add a table\nA;"),
         ("-- +goose NO TRANSACTION\n-- +goose Up\nA;", "-- +goose NO TRANSACTION\n;\nA;"),
     ] {

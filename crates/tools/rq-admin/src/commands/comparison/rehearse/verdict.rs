@@ -90,6 +90,7 @@ impl Rehearsal {
             change.map(|change| json!({ "objects": change.objects, "writes": change.writes }))
         );
         data["passed"] = json!(judgment.is_ok());
+        data["verdict"] = json!(verdict);
         (report, judgment.map(drop))
     }
 
