@@ -95,13 +95,13 @@ fn the_check_fails_on_an_unusable_archive_directory() {
 fn an_empty_cluster_serves_no_query_and_no_backup_while_it_fetches_its_database() {
     let desk = Desk::new();
     // This store accepts connections, and never responds.
-    let store = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let store = TcpListener::bind("127.0.0.1:0").unwrap();
     let backup = serde_json::json!({"version": 1, "type": "s3", "timeout": "10m", "sub": {
         "endpoint": format!("http://{}", store.local_addr().unwrap()), "region": "test",
         "access_key_id": "key", "secret_access_key": "secret", "force_path_style": true,
         "bucket": "backups", "path": "db.gz",
     }});
-    std::fs::write(desk.path("restore.json"), backup.to_string()).unwrap();
+    fs::write(desk.path("restore.json"), backup.to_string()).unwrap();
     let addresses = [rq_tests::free_addresses(), rq_tests::free_addresses()];
     let peers = addresses.each_ref().map(|(_, raft)| raft.as_str()).join(",");
     let restore = desk.name("restore.json");

@@ -271,6 +271,7 @@ async fn a_failed_daily_backup_is_retried_the_same_day() {
     let config = config(folder.path(), "").replace("10ms", "24h");
     let node = Node::start(&config, &MockDatabase::at(3));
     let (made, gone) = (folder.path().join("made"), folder.path().join("gone"));
+    node.until_access_is_verified().await;
     fs::rename(&made, &gone).unwrap();
     let began = Instant::now();
     while node.backups.counts().num_uploads_fail < 3 {
@@ -294,6 +295,7 @@ async fn backups_fail_while_the_directory_is_missing() {
     data.follows.store(true, SeqCst);
     let node = Node::start(&config(folder.path(), ""), &data);
     let (made, gone) = (folder.path().join("made"), folder.path().join("gone"));
+    node.until_access_is_verified().await;
     fs::rename(&made, &gone).unwrap();
     data.follows.store(false, SeqCst);
     node.until(|counts| counts.num_uploads_fail > 1).await;

@@ -116,6 +116,11 @@ impl Node {
         Self { backups, scratch, stop, running }
     }
 
+    /// Waits for the first check of the store, which creates a missing directory.
+    pub(crate) async fn until_access_is_verified(&self) {
+        self.until(|_| self.backups.status().access_verified).await;
+    }
+
     /// Waits until the counters satisfy the predicate.
     pub(crate) async fn until(&self, reached: impl Fn(&Counts) -> bool) -> Counts {
         for _ in 0..6000 {
