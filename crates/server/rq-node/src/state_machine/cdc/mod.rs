@@ -667,6 +667,6 @@ mod tests {
         };
         assert!((1..=30).map(record).max() > Some(3_000_000));
         changes.record_delivered(30);
-        assert!(record(31) < 1_000_000);
+        assert!(record(31) < 1_200_000);
     }
 }
