@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::Method;
 use rq_api::{headers, params::Level as AskedLevel};
-use rq_node::{AcceptedRequest, Error, Level, Node, Request, RequestKind, Route};
+use rq_node::{Error, Level, Node, Request, RequestKind};
 use rq_sql::Statement;
 
 use crate::{
@@ -16,9 +16,6 @@ use crate::{
     },
     server::{error, respond::Reply, service::HttpCall},
 };
-
-/// How long an export waits for a lagging follower before it goes to the leader.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs the statements of the body, or the one in the query string.
 pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
@@ -70,16 +67,13 @@ pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
 
 /// Runs a query whose results may have any size.
 ///
-/// Only a read on a thread of this node can wait for its client, so a follower runs the query
-/// itself if it can. If the results come from the leader or from a short read, and do not fit, the
-/// query runs again.
+/// Most such results are small, so the query begins like any other. Only a read on a thread of
+/// this node can wait for its client. If the results come from the leader or from a short read,
+/// and do not fit, the query therefore runs again.
 async fn export(call: &HttpCall<'_>, node: &Node, mut query: Request) -> Result<Reply, Error> {
     let (kind, route) = (query.kind, call.route());
     let mut results = results::encoder(call, kind);
-    let accepted = match accept_on_follower(node, &query, &route).await? {
-        Some(accepted) => accepted,
-        None => node.run(query.clone(), &route).await?,
-    };
+    let accepted = node.run(query.clone(), &route).await?;
     let mut served = accepted.served.clone();
     let mut read = accepted.write_results(&mut results).await?;
     if results.is_too_large() {
@@ -98,31 +92,6 @@ async fn export(call: &HttpCall<'_>, node: &Node, mut query: Request) -> Result<
         Some(read) => long_read::reply(call, read, results, summary, Export::admit(call)).await,
         None => results::reply(call, results, summary),
     })
-}
-
-/// Accepts a query that would go to the leader as a linearizable read of this node. Returns `None`
-/// if the query would not be forwarded, or if this node does not catch up soon.
-async fn accept_on_follower<'a>(
-    node: &'a Node,
-    query: &Request,
-    route: &Route,
-) -> Result<Option<AcceptedRequest<'a>>, Error> {
-    if node.is_leader() || matches!(query.level, Level::None | Level::Linearizable) {
-        return Ok(None);
-    }
-    // A read at the query's own level finds an index that keeps the guarantee of that level.
-    let probe = Request::query(vec![Statement::new("SELECT 1")], query.level);
-    let served = node.run(probe, route).await?.served;
-    if served.served_by.is_none() {
-        return Ok(None);
-    }
-    let local = Request {
-        level: Level::Linearizable,
-        min_index: query.min_index.max(served.index),
-        linearizable_timeout: CATCH_UP_TIMEOUT,
-        ..query.clone()
-    };
-    Ok(node.run(local, route).await.ok())
 }
 
 async fn receive(call: &mut HttpCall<'_>, kind: RequestKind) -> Result<Vec<Statement>, Reply> {
