@@ -392,7 +392,7 @@ fn curl_gets_the_real_error_with_http_2_and_for_a_corrupt_compressed_script() {
     let rest = "head -c 1500000 /dev/urandom | base64";
     for (body, flags, cause) in [
         (
-            format!("(echo '-- MySQL dump 10.13'; {rest})"),
+            format!("(echo '-- MySQL dump 10.13'; echo 'SET NAMES utf8;'; {rest})"),
             "--http2-prior-knowledge",
             "dump of MySQL",
         ),
