@@ -317,7 +317,8 @@ fn a_changed_value_is_found_and_stays_out_of_the_archive() {
             assert!(began.elapsed() < TIMEOUT, "{flags}: {}", scene.node.log());
             scene.write_archived();
             writes += 1;
-            for in_index in [false, true] {
+            // The other cases restart the node, which must know the last content of the page.
+            for in_index in [false, true].into_iter().filter(|_| flags.contains("100ms")) {
                 let offset = scene.find("note 200", in_index) + 21;
                 overwrite(
                     scene.node.directory(),
