@@ -117,6 +117,19 @@ impl Plan {
         aborting_statements.push(aborting);
     }
 
+    /// Forgets the failures of a request's statements from `ordinal` on, so that those run again.
+    pub(crate) fn forget_failures_from(&mut self, request: usize, ordinal: usize) {
+        if let Some(aborting_statements) = self.aborting_statements.get_mut(&request) {
+            aborting_statements.retain(|aborting| aborting.ordinal < ordinal);
+            if aborting_statements.is_empty() {
+                self.aborting_statements.remove(&request);
+            }
+        }
+        if request == 0 {
+            self.out_of_space_at.take_if(|failed| *failed >= ordinal);
+        }
+    }
+
     /// Whether a statement of this request has rolled back the transaction of the whole entry.
     pub(crate) fn has_aborting_statements(&self, request: usize) -> bool {
         self.aborting_statements.contains_key(&request)

@@ -123,6 +123,8 @@ impl Execution<'_> {
         is_shared: bool,
     ) -> Result<(), Stop> {
         let Some(error) = self.session.space_error() else { return Ok(()) };
+        // An attempt that did not flush may have blamed later statements for this one's buffered rows.
+        self.plan.forget_failures_from(self.number, ordinal);
         if is_shared && self.number == 0 {
             self.plan.out_of_space_at = Some(ordinal);
         }
@@ -137,7 +139,10 @@ impl Execution<'_> {
             // The plan already replaces the statement.
             Stop::Retry => {}
             // A full-text index was writing its buffer. The next attempt finds the statement.
-            Stop::Failed(_) if !self.plan.flushes => self.plan.flushes = true,
+            Stop::Failed(_) if !self.plan.flushes => {
+                self.plan.flushes = true;
+                self.plan.forget_failures_from(self.number, 0);
+            }
             Stop::Failed(_) => self.plan.exclude(self.number, error.message),
         }
         Stop::Retry
