@@ -228,7 +228,8 @@ impl rq_storage::FaultHook for World {
     }
 
     fn free_space(&self) -> Option<u64> {
-        lock(&self.volume).as_ref().map(Volume::free_bytes)
+        // Entries carry the free space, so that of the real disk would make two runs differ.
+        Some(lock(&self.volume).as_ref().map_or(16 << 30, Volume::free_bytes))
     }
 }
 
