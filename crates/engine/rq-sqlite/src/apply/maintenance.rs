@@ -176,6 +176,9 @@ impl Writer {
         {
             return Ok(VacuumOutcome::Failed(page_size_is_fixed(requested_size)));
         }
+        if let Some(error) = self.vacuum_shortage()? {
+            return Ok(VacuumOutcome::Failed(error));
+        }
         self.session.lift_page_limit()?;
         // Cached statements and the cached schema refer to the file before VACUUM.
         self.session.schema_changed();
@@ -195,6 +198,27 @@ impl Writer {
             Err(error) if error.is_local() => Err(error),
             Err(error) => Ok(VacuumOutcome::Failed(error.into_sql_error(Origin::Write))),
         }
+    }
+
+    /// The error for a VACUUM that does not fit into the entry's disk space. The leader has checked
+    /// that, but the writes in flight may have enlarged the database since.
+    fn vacuum_shortage(&self) -> Result<Option<SqlError>, SqliteError> {
+        let Some(limit) = &self.session.space.cluster else { return Ok(None) };
+        let free_pages: u32 =
+            self.connection().pragma_query_value(None, "freelist_count", |row| row.get(0))?;
+        let free_page_bytes = u64::from(free_pages) * u64::from(self.page_size()?);
+        let size = self.database_bytes();
+        let needed = 2 * size.saturating_sub(free_page_bytes);
+        let free = limit.capacity.saturating_sub(size);
+        if needed <= free {
+            return Ok(None);
+        }
+        let message = format!(
+            "database or disk is full: VACUUM needs {needed} bytes free, and node {} has {free}; \
+             nothing was changed. rqctl shrink returns the free pages, and needs almost no space",
+            limit.node
+        );
+        Ok(Some(SqlError { kind: ErrorKind::Budget, message, origin: Origin::Write }))
     }
 
     fn page_size(&self) -> Result<u32, SqliteError> {

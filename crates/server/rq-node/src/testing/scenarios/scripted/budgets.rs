@@ -138,7 +138,6 @@ impl Story {
         for _ in 0..4 {
             let writes = Vec::from_iter((0..=self.below(12)).map(|_| self.random_write()));
             let leader = self.leader().unwrap();
-            eprintln!("{writes:?} with {free:?}");
             join_all(writes.iter().map(|sql| self.send(leader, sql))).await;
             let current = self.current_nodes().await;
             assert!(current.len() > nodes / 2, "only {current:?} apply {writes:?} with {free:?}");
