@@ -9,7 +9,8 @@ use std::{
 use rq_tests::{
     Request,
     cluster::{
-        Accounts, Caller, Cluster, Environment, Forming, Nemesis, StopClientsOnDrop, Workload, run,
+        Accounts, Caller, Cluster, Environment, Forming, Nemesis, StopClientsOnDrop, Workload as _,
+        run,
     },
 };
 use serde_json::json;
