@@ -158,6 +158,20 @@ fn a_batch_notices_what_has_changed_since_its_search() {
 }
 
 #[test]
+fn a_wait_does_not_shrink_the_batches() {
+    let (node, host, held) = start_behind_proxy();
+    create_table(&node, KEYED, 210);
+    let arguments = ["batch", UPDATE, "--yes", "--batch-time=2s", "--host", &host];
+    let job = Process::start(binaries::rqctl(), &arguments);
+    let mut write = held.recv_timeout(TIMEOUT).unwrap();
+    thread::sleep(Duration::from_secs(3));
+    write.forward();
+    // The batches have 10, 40 and 160 rows.
+    let output = finish(job, 0);
+    assert!(output.contains("in 3 batches"), "{output}");
+}
+
+#[test]
 fn a_job_continues_after_a_hangup() {
     let (node, host, held) = start_behind_proxy();
     create_table(&node, KEYED, 40);

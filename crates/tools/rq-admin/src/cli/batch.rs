@@ -25,7 +25,7 @@ pub struct Batch {
     /// Enforce foreign keys and run their actions, even if the nodes run without -fk
     #[arg(long)]
     pub fk: bool,
-    /// How long each batch should take, and so delay other writes [default: 50ms]
+    /// How long the node should run each batch, and so delay other writes [default: 50ms]
     #[arg(long, value_name = "TIME", value_parser = duration, help_heading = "Pace")]
     pub batch_time: Option<Duration>,
     /// Maximum number of rows in a batch [default: 20000]

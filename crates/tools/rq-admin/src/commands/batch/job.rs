@@ -24,7 +24,7 @@ use super::{
 };
 use crate::commands::paced::{
     connection::{Connection, RequestError, integer},
-    pace::{BatchSize, DEFAULT_BATCH_TIME, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
+    pace::{BatchCost, BatchSize, DEFAULT_BATCH_TIME, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
 };
 use crate::{Context, cli::Batch, signals::stopped};
 
@@ -236,11 +236,12 @@ impl<'a> Job<'a> {
 
     async fn commit(&mut self, keys: &[Key]) -> Result<(), RequestError> {
         let list = Key::list(keys);
-        let (key_bytes, began) = (list.len(), Instant::now());
+        let key_bytes = list.len();
         let written =
             self.connection.write(self.queries.write(&self.position.job_id(), list)).await?;
-        let (elapsed, now) = (began.elapsed(), Instant::now());
-        self.next_write_at = now + self.args.pause.unwrap_or(elapsed / 2);
+        let cost = BatchCost { rows: keys.len() as u64, key_bytes, run_time: written.run_time };
+        let now = Instant::now();
+        self.next_write_at = now + self.args.pause.unwrap_or(cost.pause());
         self.lag_mark.get_or_insert((written.index, now));
         if written.rows == 0 {
             // Either the rows no longer match, or the write has met another schema. In the second
@@ -255,7 +256,7 @@ impl<'a> Job<'a> {
             self.position.batches += 1;
             self.position.first_write = self.position.first_write.or(written.id);
         }
-        self.size.record(keys.len(), key_bytes, elapsed);
+        self.size = self.size.after(cost);
         if let Some(last) = keys.last() {
             self.position.advance(last.clone());
         }

@@ -53,6 +53,8 @@ pub(crate) struct Written {
     pub(crate) rows: u64,
     pub(crate) id: Option<WriteId>,
     pub(crate) index: u64,
+    /// The time for which the node ran the batch, or else the round trip.
+    pub(crate) run_time: Duration,
 }
 
 impl Connection {
@@ -170,11 +172,15 @@ impl Connection {
 
     /// Runs one batch as a transaction.
     pub(crate) async fn write(&self, batch: Statement) -> Result<Written, RequestError> {
-        let params = Params { transaction: true, raft_index: true, ..Params::default() };
+        let params =
+            Params { transaction: true, raft_index: true, timings: true, ..Params::default() };
+        let began = Instant::now();
         let statements = [self.pragmas.clone(), vec![batch]].concat();
         let mut response =
             self.client.begin(paths::EXECUTE, Effect::Write, &statements, &params).await?;
-        let received = Received::decode(&response.bytes().await?)
+        let body = response.bytes().await?;
+        let run_time = last_statement_time(&body).unwrap_or_else(|| began.elapsed());
+        let received = Received::decode(&body)
             .map_err(|error| response.lost(format!("invalid response: {error}")))?;
         if let Some(message) = received.error {
             return Err(response.failure(message).into());
@@ -184,7 +190,7 @@ impl Connection {
             response.headers().get(headers::WRITE).and_then(|id| id.to_str().ok()?.parse().ok());
         match self.own_results(received)?[..] {
             [StatementResult::Done { rows_affected, .. }] => {
-                Ok(Written { rows: rows_affected, id, index })
+                Ok(Written { rows: rows_affected, id, index, run_time })
             }
             _ => Err(response.lost(unexpected_response().message).into()),
         }
@@ -201,6 +207,13 @@ impl Connection {
         }
         Ok(received.results.into_iter().skip(self.pragmas.len()).collect())
     }
+}
+
+/// The time of the last statement in a response. That of the whole response includes the waits.
+fn last_statement_time(body: &[u8]) -> Option<Duration> {
+    let response: serde_json::Value = serde_json::from_slice(body).ok()?;
+    let seconds = response["results"].as_array()?.last()?["time"].as_f64()?;
+    Duration::try_from_secs_f64(seconds).ok()
 }
 
 /// The only value of a result.

@@ -24,7 +24,9 @@ use crate::{
     cli::Shrink,
     commands::paced::{
         connection::{Connection, unexpected_response},
-        pace::{BatchSize, DEFAULT_BATCH_TIME, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
+        pace::{
+            BatchCost, BatchSize, DEFAULT_BATCH_TIME, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries,
+        },
     },
     signals::stopped,
 };
@@ -161,17 +163,14 @@ impl<'a> Job<'a> {
     /// Adapts the size of the steps to the last one, if there was one, and returns the pause after it.
     fn record_step(&mut self) -> Duration {
         let seconds = self.last.step_seconds.map(Duration::try_from_secs_f64);
-        let Some(Ok(elapsed)) = seconds else { return Duration::ZERO };
+        let Some(Ok(run_time)) = seconds else { return Duration::ZERO };
+        let cost = BatchCost { rows: self.last.moved_pages, key_bytes: 0, run_time };
         self.steps += 1;
         // A step that has found few pages to move says nothing about the cost of a full one.
         if self.last.moved_pages > u64::from(self.size.rows / 2) {
-            self.size.record(
-                usize::try_from(self.last.moved_pages).unwrap_or(usize::MAX),
-                0,
-                elapsed,
-            );
+            self.size = self.size.after(cost);
         }
-        self.args.pause.unwrap_or(elapsed / 2)
+        self.args.pause.unwrap_or(cost.pause())
     }
 
     /// Says why the job waits for the files of `members`, and fails if that takes too long.
