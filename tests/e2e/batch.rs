@@ -97,6 +97,34 @@ fn a_job_continues_after_its_time_and_after_an_error_and_is_undone_as_a_whole() 
 }
 
 #[test]
+fn the_statement_may_begin_with_a_comment_and_come_from_a_file_or_standard_input() {
+    let node = Node::start();
+    let desk = create_table(&node, KEYED, 30);
+    fs::write(desk.path("job.sql"), "-- Nightly: n = n + 1\nUPDATE t SET n = n + 1;\n").unwrap();
+    for source in ["\"$(cat job.sql)\"", "--file job.sql", "--file - < job.sql", "- < job.sql"] {
+        desk.expect(&format!("rqctl batch --yes {source}"), 0, "30 rows of t updated");
+    }
+    for source in ["--file job.sql", "- < job.sql"] {
+        let report = desk.ok(&format!("rqctl batch --yes {source} {ONE_BATCH} -q -o json"));
+        let report: Value = serde_json::from_str(&report).unwrap();
+        let command = report["continue"].as_str().unwrap().replace(" --pause=1h0m0s", "");
+        desk.expect(&command.replace(" --for=3s", ""), 0, "20 rows of t updated");
+    }
+    let output = desk.ok(&format!("rqsh -c '.batch --yes --file job.sql {ONE_BATCH}'"));
+    desk.ok(&format!("rqsh -c '{}'", continuation(&output)));
+    for (line, code, text) in [
+        ("rqctl batch -y --file none.sql --on-failure 'echo hook $RQ_EXIT_CODE'", 9, "hook 9"),
+        ("rqctl batch -y --file /dev/zero", 8, "longer than 16 MiB"),
+        ("rqctl batch -y --file job.sql 'DELETE FROM t'", 2, "cannot be used with"),
+        ("rqctl batch -y --dryrun 'DELETE FROM t'", 2, "--dry-run"),
+        ("rqsh -c '.batch --yes -'", 2, "standard input"),
+    ] {
+        desk.expect(line, code, text);
+    }
+    assert_eq!(node.value("SELECT count(*) FROM t WHERE n = 7"), 30);
+}
+
+#[test]
 fn an_undo_leaves_other_jobs_with_the_same_long_statement() {
     let mut node = Node::start();
     let desk = create_table(&node, KEYED, 90);

@@ -324,6 +324,7 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Err
         words.remove(1);
     }
     rq_admin::cli::attach_compress_value(&mut words);
+    rq_admin::cli::protect_leading_comment(&mut words);
     let error = match Cli::try_parse_from(&words) {
         // clap cannot make one global flag require another across a subcommand.
         Ok(cli)

@@ -1,8 +1,8 @@
 //! The arguments of `batch`.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
-use clap::Args;
+use clap::{Args, ValueHint};
 use rq_terminal::settings::duration;
 
 use super::cron::CronOptions;
@@ -11,8 +11,11 @@ use super::cron::CronOptions;
 #[derive(Args, Clone, Debug)]
 pub struct Batch {
     /// One UPDATE or DELETE statement
-    #[arg(value_name = "SQL")]
-    pub sql: String,
+    #[arg(value_name = "SQL", required_unless_present = "file")]
+    pub sql: Option<String>,
+    /// Read the statement from this file, or from standard input for -
+    #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with = "sql")]
+    pub file: Option<PathBuf>,
     /// Stop after this time, and print the command that continues
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     pub time_limit: Option<Duration>,

@@ -33,7 +33,7 @@ pub use self::{
     global::{GlobalOptions, LogFormat},
     history::{History, HistoryCommand, HistoryList, Undo, WriteFilters},
     load::{Boot, ColumnType, Decimal, Existing, Load, RowFormat, Rows},
-    parsing::{attach_compress_value, reason, unless_accidental_help},
+    parsing::{attach_compress_value, protect_leading_comment, reason, unless_accidental_help},
     retention::Retention,
     shrink::Shrink,
     target::RecoveryTarget,

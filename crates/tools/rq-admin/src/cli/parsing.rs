@@ -16,6 +16,19 @@ pub fn attach_compress_value(words: &mut Vec<OsString>) {
     }
 }
 
+/// Puts a space before a statement of `batch` that begins with a comment, which clap would take for
+/// a flag. Such a statement has a second line, and no flag's name before its first `=`.
+pub fn protect_leading_comment(words: &mut [OsString]) {
+    for word in words.iter_mut().skip_while(|word| *word != "batch") {
+        let Some(rest) = word.to_str().and_then(|word| word.strip_prefix("--")) else { continue };
+        let name = rest.split('=').next().unwrap_or_default();
+        let is_flag = name.starts_with(char::is_alphabetic) && !name.contains(char::is_whitespace);
+        if rest.contains('\n') && !is_flag {
+            *word = format!(" --{rest}").into();
+        }
+    }
+}
+
 /// Turns a request for the help or the version into a usage error if the user meant something else. clap reads `-host` as
 /// `-h -o st`, and ignores what follows `-h`, so a script would do nothing and exit with code 0.
 pub fn unless_accidental_help(

@@ -188,7 +188,7 @@ impl<'a> Job<'a> {
     async fn read_keys(&mut self, sql: &str) -> Result<Vec<Key>, RequestError> {
         let [rows, version] = self.connection.read([sql, SCHEMA_VERSION], QUERY_TIMEOUT).await?;
         if integer(&version)? != self.queries.schema_version {
-            let queries = Box::pin(plan::analyze(&self.connection, &self.args.sql)).await?;
+            let queries = Box::pin(plan::analyze(&self.connection, &self.queries.sql)).await?;
             if !queries.key.is_stable || queries.key != self.queries.key {
                 self.has_lost_position = true;
                 return Err(plan::lost_position(&queries).into());

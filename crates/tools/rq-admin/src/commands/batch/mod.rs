@@ -12,6 +12,7 @@ mod key;
 mod position;
 mod queries;
 mod recorded;
+mod source;
 
 use std::time::Duration;
 
@@ -41,14 +42,17 @@ const GAUGES: [(&str, &str); 3] = [
 
 /// `batch`.
 pub async fn run(context: &Context, args: &Batch) -> Result<(), Failure> {
-    let table = BatchStatement::parse(&args.sql).unwrap_or_default().table;
+    let sql = source::statement(context, args);
+    let table = BatchStatement::parse(sql.as_deref().unwrap_or_default()).unwrap_or_default().table;
     let job = cron::Job {
         metric_prefix: "rq_batch",
         label: ("table", &table),
         gauges: &GAUGES,
         achievement: "the batches are committed",
     };
-    cron::run(context, &args.cron, &job, Box::pin(plan_and_run(context, args))).await
+    // An unreadable file is a failure of the job, which the hook and the metrics must report.
+    let work = async { plan_and_run(context, args, &sql?).await };
+    cron::run(context, &args.cron, &job, Box::pin(work)).await
 }
 
 /// Whether to suggest batches for a statement that changed `rows` while other writes waited.
@@ -56,11 +60,11 @@ pub fn is_worthwhile(rows: u64, wait: Duration) -> bool {
     rows >= 100_000 || (rows >= 1000 && wait >= Duration::from_secs(1))
 }
 
-async fn plan_and_run(context: &Context, args: &Batch) -> Result<JobOutput, Failure> {
+async fn plan_and_run(context: &Context, args: &Batch, sql: &str) -> Result<JobOutput, Failure> {
     let mut pragmas = context.pragmas.clone();
     pragmas.extend(args.fk.then(|| Statement::new("PRAGMA foreign_keys = ON")));
     let mut connection = Connection::new(context.client()?, pragmas);
-    let planning = Box::pin(prepare(context, args, &mut connection));
+    let planning = Box::pin(prepare(context, args, sql, &mut connection));
     let plan = unless_stopped(planning, "nothing was changed").await?;
     if context.global.dry_run {
         context.print_unless_quiet(&report::dry_run(&plan))?;
@@ -87,11 +91,12 @@ async fn plan_and_run(context: &Context, args: &Batch) -> Result<JobOutput, Fail
 async fn prepare(
     context: &Context,
     args: &Batch,
+    sql: &str,
     connection: &mut Connection,
 ) -> Result<Plan, Failure> {
     let mut retries = Retries::new(Duration::ZERO, args.retries);
     let mut plan = loop {
-        let failure = match Plan::make(connection, args).await {
+        let failure = match Plan::make(connection, args, sql).await {
             Ok(plan) => break plan,
             Err(failure) => failure,
         };

@@ -44,10 +44,14 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) async fn make(connection: &Connection, args: &Batch) -> Result<Self, Failure> {
-        let queries = analyze(connection, &args.sql).await?;
+    pub(super) async fn make(
+        connection: &Connection,
+        args: &Batch,
+        sql: &str,
+    ) -> Result<Self, Failure> {
+        let queries = analyze(connection, sql).await?;
         let position = match &args.resume {
-            Some(text) => Position::decode(text, &args.sql, &queries.key)?,
+            Some(text) => Position::decode(text, sql, &queries.key)?,
             None => Position {
                 job: fastrand::u64(..1 << 48),
                 range: match find_range(connection, &queries, &queries.matches()).await {
@@ -141,7 +145,13 @@ pub(super) async fn analyze(connection: &Connection, sql: &str) -> Result<Querie
     batch::check(&statement, &key.columns, &objects, enforces_foreign_keys)
         .map_err(|reason| refusal(&reason))?;
     let ignores_foreign_keys = !enforces_foreign_keys && is_parent(&objects, &table.name);
-    Ok(Queries { statement, key, schema_version: integer(&version)?, ignores_foreign_keys })
+    Ok(Queries {
+        sql: sql.to_owned(),
+        statement,
+        key,
+        schema_version: integer(&version)?,
+        ignores_foreign_keys,
+    })
 }
 
 /// The primary key, if it has an index and cannot be NULL.

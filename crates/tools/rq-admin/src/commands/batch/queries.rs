@@ -11,6 +11,8 @@ use super::key::{self, Key};
 /// A statement that was checked against one version of the schema, and the key of its table.
 #[derive(Clone, Debug)]
 pub(super) struct Queries {
+    /// The statement as the user has written it.
+    pub(super) sql: String,
     pub(super) statement: BatchStatement,
     pub(super) key: TableKey,
     pub(super) schema_version: i64,

@@ -6,7 +6,7 @@ use rq_terminal::{
     failure::Failure,
     report::{Format, Report},
 };
-use rq_text::duration::GoDuration;
+use rq_text::{command_line, duration::GoDuration};
 use serde_json::{Value, json};
 
 use super::{
@@ -14,6 +14,7 @@ use super::{
     plan::{Plan, within},
     position::{KeyRange, Position},
     recorded::RecordedJob,
+    source,
 };
 use crate::{
     cluster::{MEMBER_TIMEOUT, survey},
@@ -141,7 +142,8 @@ fn describe_doubt(job: &Job<'_>) -> Option<(String, Value)> {
 /// The command that continues at `position`, with the same pace.
 fn continuation(job: &Job<'_>, position: &Position) -> String {
     let Job { context, args, .. } = job;
-    let mut flags = vec![format!("--resume={}", position.encode(&args.sql, &job.queries.key))];
+    let sql = &job.queries.sql;
+    let mut flags = vec![format!("--resume={}", position.encode(sql, &job.queries.key))];
     for (name, is_set) in
         [("repeatable", args.repeatable), ("fk", args.fk), ("yes", context.consent.yes)]
     {
@@ -156,13 +158,19 @@ fn continuation(job: &Job<'_>, position: &Position) -> String {
     ] {
         flags.extend(time.map(|time| format!("--{name}={}", GoDuration::from(time))));
     }
+    let file = source::file(args).map(|path| format!("--file={}", path.display()));
     if context.is_in_shell() {
-        return format!(".batch {} {}", flags.join(" "), args.sql);
+        let statement = file.map_or_else(|| sql.clone(), |file| command_line(&[file]));
+        return format!(".batch {} {statement}", flags.join(" "));
     }
     flags.extend(args.cron.lock.iter().map(|file| format!("--lock={}", file.display())));
-    // A statement that begins with a comment must not look like a flag.
-    let sql = if args.sql.starts_with('-') { format!(" {}", args.sql) } else { args.sql.clone() };
-    let mut words = vec!["batch", &sql];
+    let statement = match file {
+        Some(file) => file,
+        // A statement that begins with a comment must not look like a flag.
+        None if sql.starts_with('-') => format!(" {sql}"),
+        None => sql.clone(),
+    };
+    let mut words = vec!["batch", &statement];
     words.extend(flags.iter().map(String::as_str));
     context.command_with_hosts(&words, job.hosts.clone())
 }
