@@ -1,5 +1,6 @@
 //! `rqctl batch` and `.batch`: plans, continuing and undoing a job, and where batches are suggested.
 
+mod as_it_runs;
 mod faults;
 mod search;
 

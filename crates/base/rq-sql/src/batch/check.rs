@@ -1,22 +1,36 @@
 //! Compares what a statement reads with what it changes.
 
+use std::collections::BTreeMap;
+
 use super::{
     effects::{Effect, Operation, Schema, lowercase},
-    references::{Names, function_among, has_conflict_action, names, tables_read},
+    references::{
+        Names, function_among, has_conflict_action, names, subqueries, summarizing_clause,
+        tables_read,
+    },
     statement::{BatchStatement, second_read},
 };
 use crate::schema::{ObjectKind, SchemaObject};
 
-/// Checks that batches in the order of the columns `key` have the result of the whole statement.
+/// How batches compare with the whole statement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Equivalence {
+    /// They have the same result.
+    Same,
+    /// Earlier batches can change which rows a later one chooses. This is the reason, with advice.
+    ConditionMayChange(String),
+}
+
+/// Compares batches in the order of the columns `key` with the whole statement.
 ///
 /// # Errors
-/// The reason why they might not, with advice.
+/// The reason why they could differ in more than the choice of rows, with advice.
 pub fn check(
     statement: &BatchStatement,
     key: &[String],
     objects: &[SchemaObject],
     enforces_foreign_keys: bool,
-) -> Result<(), String> {
+) -> Result<Equivalence, String> {
     let schema = Schema::new(objects, enforces_foreign_keys);
     let (target, key) = (statement.table.to_ascii_lowercase(), lowercase(key));
     let changed = schema.changed_columns(&target, &statement.assigned);
@@ -37,7 +51,7 @@ pub fn check(
         }
     }
     let selection = statement.selection();
-    let (mut tables, texts) = sources(&schema, &selection);
+    let (tables, texts) = sources(&schema, &selection);
     if let Some(name) = texts.iter().find_map(|sql| function_among(sql, &["random", "randomblob"]))
     {
         return Err(format!(
@@ -45,46 +59,97 @@ pub fn check(
              condition on the key, such as id % 10 = 0"
         ));
     }
-    let assignments = statement.assignments.as_deref().unwrap_or_default();
-    tables.extend(sources(&schema, assignments).0);
-    if tables.contains(&target) {
+    let values = statement.values();
+    let value_tables = sources(&schema, &values).0;
+    if value_tables.contains(&target) {
         return Err(second_read(&statement.table));
     }
-    let columns = [key, names(&selection), names(assignments)].into_iter().flatten().collect();
-    check_consequences(&schema, statement, &tables, &columns)
+    if let Some(clause) = summary_of(&schema, &target, &texts) {
+        return Err(format!(
+            "a subquery or a view applies {clause} to {target}, and its result would change with \
+             every batch; store that result in another table with a primary key first, and read \
+             that table"
+        ));
+    }
+    let effects = schema.consequences(Effect::of(statement))?;
+    let columns = [key, names(&values)].into_iter().flatten().collect();
+    let fixed = Inputs { tables: value_tables, columns, includes_rows: false };
+    if let Some(reason) = interference(&schema, &target, &effects, &fixed) {
+        return Err(reason);
+    }
+    if tables.contains(&target) {
+        return Ok(Equivalence::ConditionMayChange(second_read(&statement.table)));
+    }
+    let condition = Inputs { tables, columns: names(&selection), includes_rows: true };
+    Ok(interference(&schema, &target, &effects, &condition)
+        .map_or(Equivalence::Same, Equivalence::ConditionMayChange))
 }
 
-/// Checks that no trigger or foreign key changes the other `tables` that the statement reads, or
-/// the `columns` of the target that it uses.
-fn check_consequences(
+/// What a part of a statement depends on.
+struct Inputs {
+    /// The other tables that it reads.
+    tables: Names,
+    /// The columns of the target that it uses.
+    columns: Names,
+    /// Whether it matters which rows of the target are left.
+    includes_rows: bool,
+}
+
+/// Explains how a trigger or foreign key changes the `inputs`, if one does.
+fn interference(
     schema: &Schema<'_>,
-    statement: &BatchStatement,
-    tables: &Names,
-    columns: &Names,
-) -> Result<(), String> {
-    for (Effect { table, operation, .. }, cause) in schema.consequences(Effect::of(statement))? {
-        if !table.eq_ignore_ascii_case(&statement.table) {
-            if operation != Operation::Check && tables.contains(&table) {
-                return Err(format!(
+    target: &str,
+    effects: &BTreeMap<Effect, String>,
+    inputs: &Inputs,
+) -> Option<String> {
+    for (Effect { table, operation, .. }, cause) in effects {
+        if table != target {
+            if *operation != Operation::Check && inputs.tables.contains(table) {
+                return Some(format!(
                     "{cause} changes {table}, which the statement reads; store what the statement \
-                     needs in another table first, and read that table"
+                     needs in another table with a primary key first, and read that table"
                 ));
             }
             continue;
         }
         let problem = match operation {
             Operation::Insert => format!("inserts rows into {table}"),
+            Operation::Delete | Operation::Check if !inputs.includes_rows => continue,
             Operation::Delete => format!("deletes further rows of {table}"),
             Operation::Check => "could be violated between two batches".to_owned(),
             Operation::Update(assigned) => {
-                let changed = schema.changed_columns(&table, &assigned);
-                let Some(column) = changed.intersection(columns).next() else { continue };
+                let changed = schema.changed_columns(table, assigned);
+                let Some(column) = changed.intersection(&inputs.columns).next() else { continue };
                 format!("changes {table}.{column}, which the statement uses")
             }
         };
-        return Err(format!("{cause} {problem}; run the statement on its own"));
+        return Some(format!("{cause} {problem}; run the statement on its own"));
     }
-    Ok(())
+    None
+}
+
+/// The clause with which a query in `texts` limits or aggregates the rows of `target`. The first
+/// text is a part of the statement, and the others are views.
+fn summary_of(schema: &Schema<'_>, target: &str, texts: &[&str]) -> Option<String> {
+    let mut queries: Vec<_> = texts.iter().flat_map(|text| subqueries(text)).collect();
+    queries.extend(texts.iter().skip(1).map(|view| (None, (*view).to_owned())));
+    // A common table expression that reads the target stands for it, also in other expressions.
+    let mut derived = Names::from([target.to_owned()]);
+    loop {
+        let count = derived.len();
+        for (name, query) in &queries {
+            if sources(schema, query).0.is_disjoint(&derived) {
+                continue;
+            }
+            if let Some(clause) = summarizing_clause(query) {
+                return Some(clause);
+            }
+            derived.extend(name.clone());
+        }
+        if derived.len() == count {
+            return None;
+        }
+    }
 }
 
 /// The tables that `sql` reads, also through views and virtual tables, and the text of `sql` and of
@@ -119,7 +184,8 @@ fn sources<'a>(schema: &Schema<'a>, sql: &'a str) -> (Names, Vec<&'a str>) {
 mod tests {
     use super::*;
 
-    /// Each line has a statement, a part of its refusal or `ok`, and further definitions.
+    /// Each line has a statement, a part of its refusal or `ok`, and further definitions. `may
+    /// change: ` precedes the reason if only the condition is affected.
     const CASES: &str = "\
         DELETE FROM t WHERE a IS DISTINCT FROM t.b AND a IN (SELECT a FROM u); -- end | ok
         UPDATE t AS x SET (a, b) = (a + 1, random()) FROM u WHERE u.a = x.id | ok
@@ -144,18 +210,30 @@ mod tests {
         DELETE FROM t WHERE a IN v | random() | VIEW v AS SELECT random()
         UPDATE t SET a = (SELECT max(a) FROM main.T) | second time
         UPDATE t SET a = 1 FROM u, t AS x | second time
-        WITH c AS (SELECT a FROM t) DELETE FROM t WHERE a IN c | second time
+        WITH c AS (SELECT a FROM t) DELETE FROM t WHERE a IN c | may change: second time
         UPDATE t SET b = a IN v | second time | VIEW v AS SELECT a FROM u NATURAL JOIN t
-        DELETE FROM t WHERE a IN f | second time | VIRTUAL TABLE f USING fts5(a, content='t')
+        DELETE FROM t WHERE a IN f | may change: second time | VIRTUAL TABLE f USING fts5(a, content='t')
+        DELETE FROM t WHERE NOT EXISTS (SELECT 1 FROM t AS c WHERE c.a = t.id) | may change: second time
+        DELETE FROM t WHERE a IN (SELECT b FROM t WHERE b > (SELECT max(a) FROM u)) | may change: second time
+        UPDATE t SET a = 1 WHERE b | may change: t.b | TRIGGER x UPDATE ON t BEGIN UPDATE t SET b = 1; END
+        UPDATE t SET a = 1 WHERE b | t.id | TRIGGER x UPDATE ON t BEGIN UPDATE t SET id = 1, b = 1; END
+        WITH c AS (SELECT a FROM t) UPDATE t SET b = a IN c | second time
+        DELETE FROM t WHERE id IN (SELECT id FROM t ORDER BY a LIMIT 5) | applies LIMIT
+        DELETE FROM t WHERE id NOT IN (SELECT max(id) FROM t GROUP BY a) | applies max()
+        DELETE FROM t WHERE id NOT IN (SELECT id FROM t GROUP BY a) | applies GROUP BY
+        DELETE FROM t WHERE id IN (SELECT id FROM (SELECT id, rank() OVER () AS n FROM t) WHERE n > 1) | applies rank()
+        DELETE FROM t WHERE a > (SELECT avg(a) FROM v) | applies avg() | VIEW v AS SELECT a FROM t
+        DELETE FROM t WHERE a IN v | applies LIMIT | VIEW v AS SELECT a FROM t LIMIT 1
+        WITH d AS (SELECT x FROM c), c (x) AS MATERIALIZED (SELECT a FROM t) DELETE FROM t WHERE a > (SELECT avg(x) FROM d) | applies avg()
         DELETE FROM t | ok | TABLE w (a REFERENCES t ON DELETE CASCADE)
         DELETE FROM t WHERE id NOT IN w | ok | TABLE w (a REFERENCES t)
-        DELETE FROM t WHERE a IN w | from w to t changes w | TABLE w (a REFERENCES t ON DELETE SET NULL)
-        DELETE FROM w | further rows | TABLE w (id PRIMARY KEY, a REFERENCES w ON DELETE CASCADE)
-        DELETE FROM w | violated | TABLE w (id PRIMARY KEY, a REFERENCES w)
+        DELETE FROM t WHERE a IN w | may change: from w to t changes w | TABLE w (a REFERENCES t ON DELETE SET NULL)
+        DELETE FROM w | may change: further rows | TABLE w (id PRIMARY KEY, a REFERENCES w ON DELETE CASCADE)
+        DELETE FROM w | may change: violated | TABLE w (id PRIMARY KEY, a REFERENCES w)
         UPDATE t SET a = 1 | ok | TRIGGER x UPDATE ON t BEGIN UPDATE t SET b = 1; END
         UPDATE t SET a = g | t.g | TRIGGER x UPDATE ON t BEGIN SELECT 1; UPDATE t SET b = 1; END
         UPDATE t SET a = 1 | ok | TRIGGER x UPDATE OF b ON t BEGIN DELETE FROM t; END
-        UPDATE t SET a = 1 | further rows | TRIGGER x UPDATE ON t BEGIN UPDATE OR REPLACE t SET b = 1; END
+        UPDATE t SET a = 1 | may change: further rows | TRIGGER x UPDATE ON t BEGIN UPDATE OR REPLACE t SET b = 1; END
         DELETE FROM t | trigger y inserts | TRIGGER x DELETE ON t BEGIN INSERT INTO u VALUES (1) \
             ON CONFLICT DO UPDATE SET a = 2; END | TRIGGER y UPDATE OF a ON u BEGIN INSERT INTO t (a) VALUES (1); END";
 
@@ -176,10 +254,14 @@ mod tests {
         for case in CASES.lines() {
             let parts: Vec<_> = case.split(" | ").collect();
             let objects: Vec<_> = tables.iter().chain(&parts[2..]).map(|sql| object(sql)).collect();
-            let checked = BatchStatement::parse(parts[0])
+            let checked = BatchStatement::parse_clauses(parts[0])
                 .and_then(|statement| check(&statement, &["id".to_owned()], &objects, true));
             match checked {
-                Ok(()) => assert_eq!(parts[1], "ok", "{case}"),
+                Ok(Equivalence::Same) => assert_eq!(parts[1], "ok", "{case}"),
+                Ok(Equivalence::ConditionMayChange(reason)) => {
+                    let expected = parts[1].strip_prefix("may change: ");
+                    assert!(expected.is_some_and(|text| reason.contains(text)), "{case}: {reason}");
+                }
                 Err(reason) => assert!(reason.contains(parts[1]), "{case}: {reason}"),
             }
         }

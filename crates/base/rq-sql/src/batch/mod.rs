@@ -2,7 +2,7 @@
 //!
 //! One statement chooses all its rows before it changes any, whereas a batch sees the effects of
 //! earlier batches. The two agree if nothing that the statement reads is changed, apart from each
-//! row by its own update. [`BatchStatement::parse`] checks the text, and [`check()`] checks it against
+//! row by its own update. [`BatchStatement::parse_clauses`] checks the text, and [`check()`] checks it against
 //! the schema. Both work on tokens, and where a name is ambiguous, they refuse.
 
 mod check;
@@ -10,7 +10,7 @@ mod effects;
 mod references;
 mod statement;
 
-pub use check::check;
+pub use check::{Equivalence, check};
 pub use statement::BatchStatement;
 
 /// The names by which SQL can refer to the row ID, unless a column has that name.

@@ -87,6 +87,49 @@ pub(super) fn function_of_many_rows(sql: &str) -> Option<String> {
     }
 }
 
+/// The text of each subquery at any depth, with its name if it is a common table expression.
+pub(super) fn subqueries(sql: &str) -> Vec<(Option<String>, String)> {
+    let tokens = significant_tokens(sql);
+    let mut cursor = Cursor { sql, tokens: &tokens };
+    let (mut found, mut defined) = (Vec::new(), None);
+    while !cursor.is_empty() {
+        if cursor.is_at_any(&["( SELECT", "( WITH", "( VALUES"]) {
+            let mut ahead = cursor;
+            found.extend(ahead.group().map(|query| (defined.take(), query.text().to_owned())));
+        } else if defined.is_none() {
+            defined = common_table_name(cursor);
+        }
+        cursor.token();
+    }
+    found
+}
+
+/// The name that is next, if `[(COLUMNS)] AS [[NOT] MATERIALIZED]` and a query follow it.
+fn common_table_name(mut cursor: Cursor<'_>) -> Option<String> {
+    let name = cursor.name()?.to_ascii_lowercase();
+    cursor.group();
+    cursor.expect("AS")?;
+    cursor.accept_any(&["MATERIALIZED", "NOT MATERIALIZED"]);
+    cursor.is_at_any(&["( SELECT", "( WITH", "( VALUES"]).then_some(name)
+}
+
+/// What makes a row of a query's result depend on many rows: `LIMIT`, `GROUP BY`, or an aggregate
+/// or window function. Its subqueries do not count.
+pub(super) fn summarizing_clause(query: &str) -> Option<String> {
+    if let Some(function) = function_of_many_rows(query) {
+        return Some(format!("{function}()"));
+    }
+    let tokens = significant_tokens(query);
+    let mut cursor = Cursor { sql: query, tokens: &tokens };
+    while !cursor.is_empty() {
+        if let Some(clause) = cursor.accept_any(&["LIMIT", "GROUP BY", "OVER"]) {
+            return Some(clause.to_owned());
+        }
+        cursor.skip();
+    }
+    None
+}
+
 /// Whether the definition of a table has `ON CONFLICT` with this action.
 pub(super) fn has_conflict_action(definition: &str, action: &str) -> bool {
     let tokens = significant_tokens(definition);

@@ -1,6 +1,6 @@
 //! Splits an `UPDATE` or `DELETE` into its clauses.
 
-use super::references::{Names, function_among, function_of_many_rows, tables_read};
+use super::references::{Names, function_among, function_of_many_rows, names, tables_read};
 use crate::{
     schema::cursor::{Cursor, significant_tokens},
     token::TokenKind,
@@ -35,11 +35,25 @@ pub struct BatchStatement {
 }
 
 impl BatchStatement {
+    /// Like [`Self::parse_clauses`], and also refuses a statement that names its table a second time.
+    ///
+    /// # Errors
+    /// The reason why batches could change the meaning of the statement on any schema, with advice.
+    pub fn parse(sql: &str) -> Result<Self, String> {
+        let statement = Self::parse_clauses(sql)?;
+        let texts = [statement.selection(), statement.assignments.clone().unwrap_or_default()];
+        let target = statement.table.to_ascii_lowercase();
+        if texts.iter().any(|text| tables_read(text).contains(&target)) {
+            return Err(second_read(&statement.table));
+        }
+        Ok(statement)
+    }
+
     /// Parses a statement. Whether it is valid SQL is left to SQLite.
     ///
     /// # Errors
-    /// The reason why the statement cannot run in batches on any schema, with advice.
-    pub fn parse(sql: &str) -> Result<Self, String> {
+    /// The reason why the statement can never run in batches, with advice.
+    pub fn parse_clauses(sql: &str) -> Result<Self, String> {
         let mut tokens = significant_tokens(sql);
         while tokens.pop_if(|token| token.kind == TokenKind::Semicolon).is_some() {}
         if tokens.iter().any(|token| token.kind == TokenKind::Semicolon) {
@@ -67,11 +81,6 @@ impl BatchStatement {
                 "{function}() would see only the rows of one batch; store its results in another \
                  table first, and read that table"
             ));
-        }
-        let texts = [statement.selection(), statement.assignments.clone().unwrap_or_default()];
-        let target = statement.table.to_ascii_lowercase();
-        if texts.iter().any(|text| tables_read(text).contains(&target)) {
-            return Err(second_read(&statement.table));
         }
         Ok(statement)
     }
@@ -104,7 +113,7 @@ impl BatchStatement {
             let assignments = clause(&mut cursor, &ends);
             for mut assignment in assignments.items() {
                 let columns = clause(&mut assignment, &["=", "=="]);
-                statement.assigned.extend(super::references::names(columns.text()));
+                statement.assigned.extend(names(columns.text()));
             }
             statement.assignments = Some(assignments.text().to_owned());
             if cursor.accept("FROM") {
@@ -128,13 +137,24 @@ impl BatchStatement {
         let from = self.from.as_ref().map(|from| format!("FROM {from}")).unwrap_or_default();
         format!("{} {from} WHERE {}", self.with, self.condition.as_deref().unwrap_or_default())
     }
+
+    /// The clauses from which an `UPDATE` takes its new values.
+    pub(super) fn values(&self) -> String {
+        let from = self.from.as_ref().map(|from| format!("FROM {from}")).unwrap_or_default();
+        let text = format!("{} {from}", self.assignments.as_deref().unwrap_or_default());
+        if tables_read(&text).is_disjoint(&names(&self.with)) {
+            return text;
+        }
+        format!("{} SELECT {text}", self.with)
+    }
 }
 
 /// The refusal of a statement that reads other rows of its target.
 pub(super) fn second_read(table: &str) -> String {
     format!(
         "a subquery, a view or FROM reads {table} a second time, and would see the changes of \
-         earlier batches; store its result in another table first, and read that table"
+         earlier batches; store its result in another table with a primary key first, and read \
+         that table"
     )
 }
 

@@ -25,6 +25,9 @@ pub struct Batch {
     /// Declare that updating a row twice does no harm, so that a batch with an unknown outcome is repeated
     #[arg(long)]
     pub repeatable: bool,
+    /// Accept that each batch evaluates the condition on the data of its moment, which earlier batches may have changed
+    #[arg(long)]
+    pub as_it_runs: bool,
     /// Enforce foreign keys and run their actions, even if the nodes run without -fk
     #[arg(long)]
     pub fk: bool,

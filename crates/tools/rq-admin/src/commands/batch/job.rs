@@ -48,8 +48,8 @@ pub(super) struct Job<'a> {
     pub(super) unknown_batches: u64,
     /// The keys of the batch whose unknown outcome has stopped the job.
     pub(super) in_doubt: Vec<Key>,
-    /// Whether the rows may have other keys now, so that the job can never continue.
-    pub(super) has_lost_position: bool,
+    /// Whether the job has ended permanently, although it is not complete.
+    pub(super) cannot_continue: bool,
     /// The hosts for the printed commands, if the configured ones have failed during the run.
     pub(super) hosts: Option<Vec<String>>,
     size: BatchSize,
@@ -82,7 +82,7 @@ impl<'a> Job<'a> {
             batches: 0,
             unknown_batches: 0,
             in_doubt: Vec::new(),
-            has_lost_position: false,
+            cannot_continue: false,
             hosts: None,
             size: BatchSize::new(rows_max, args.batch_time.unwrap_or(DEFAULT_BATCH_TIME)),
             window_rows: has_many_rows.then_some(WINDOW_BATCHES * u64::from(rows_max)),
@@ -144,9 +144,18 @@ impl<'a> Job<'a> {
         if !delay.is_zero() {
             sleep(delay).await;
         }
-        let keys = self.search().await?;
+        let mut keys = self.search().await?;
         if keys.is_empty() {
             return Ok(keys);
+        }
+        if let Some(rows_left) = self.position.rows_left {
+            if rows_left == 0 {
+                self.cannot_continue = true;
+                let message = "more rows match than the plan has counted, so the job has stopped. \
+                               Check whether those should change too, and if so start a new job";
+                return Err(Failure::new(Exit::Refused, message).into());
+            }
+            keys.truncate(usize::try_from(rows_left).unwrap_or(usize::MAX));
         }
         sleep_until(self.next_write_at.into()).await;
         if let Some((index, written_at)) = self.lag_mark
@@ -188,9 +197,10 @@ impl<'a> Job<'a> {
     async fn read_keys(&mut self, sql: &str) -> Result<Vec<Key>, RequestError> {
         let [rows, version] = self.connection.read([sql, SCHEMA_VERSION], QUERY_TIMEOUT).await?;
         if integer(&version)? != self.queries.schema_version {
-            let queries = Box::pin(plan::analyze(&self.connection, &self.queries.sql)).await?;
+            let queries =
+                Box::pin(plan::analyze(&self.connection, self.args, &self.queries.sql)).await?;
             if !queries.key.is_stable || queries.key != self.queries.key {
-                self.has_lost_position = true;
+                self.cannot_continue = true;
                 return Err(plan::lost_position(&queries).into());
             }
             self.queries = queries;
@@ -230,6 +240,7 @@ impl<'a> Job<'a> {
                 self.in_doubt = keys;
                 return result;
             }
+            self.position.count_changed(keys.len() as u64);
         }
         interruption.map_or(result, |failure| Err(failure.into()))
     }
@@ -253,6 +264,7 @@ impl<'a> Job<'a> {
         } else {
             self.rows += written.rows;
             self.batches += 1;
+            self.position.count_changed(written.rows);
             self.position.batches += 1;
             self.position.first_write = self.position.first_write.or(written.id);
         }

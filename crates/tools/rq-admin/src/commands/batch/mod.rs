@@ -43,7 +43,8 @@ const GAUGES: [(&str, &str); 3] = [
 /// `batch`.
 pub async fn run(context: &Context, args: &Batch) -> Result<(), Failure> {
     let sql = source::statement(context, args);
-    let table = BatchStatement::parse(sql.as_deref().unwrap_or_default()).unwrap_or_default().table;
+    let table =
+        BatchStatement::parse_clauses(sql.as_deref().unwrap_or_default()).unwrap_or_default().table;
     let job = cron::Job {
         metric_prefix: "rq_batch",
         label: ("table", &table),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rq_api::results::Cell;
 use rq_sql::{
-    batch::{self, BatchStatement, ROWID_NAMES},
+    batch::{self, BatchStatement, Equivalence, ROWID_NAMES},
     literal::quote_text,
     quote_identifier,
     schema::{ConstraintKind, ObjectKind, SchemaObject, TableDefinition},
@@ -49,8 +49,8 @@ impl Plan {
         args: &Batch,
         sql: &str,
     ) -> Result<Self, Failure> {
-        let queries = analyze(connection, sql).await?;
-        let position = match &args.resume {
+        let queries = analyze(connection, args, sql).await?;
+        let mut position = match &args.resume {
             Some(text) => Position::decode(text, sql, &queries.key)?,
             None => Position {
                 job: fastrand::u64(..1 << 48),
@@ -76,6 +76,14 @@ impl Plan {
                 Err(error) if error.is_query_timeout() => None,
                 counted => Some(integer(&counted?[0])?.unsigned_abs()),
             };
+        if args.as_it_runs && position.rows_left.is_none() {
+            position.rows_left = Some(rows.ok_or_else(|| {
+                refusal(
+                    "--as-it-runs needs the number of matching rows, and counting them takes too \
+                     long; add an index, or limit the condition to a range of keys",
+                )
+            })?);
+        }
         Ok(Self { queries, position, rows, undo_note: None })
     }
 
@@ -101,6 +109,12 @@ impl Plan {
                 "{table} has no NOT NULL primary key, so VACUUM or a change of the schema stops the job"
             ));
         }
+        if let Some(rows) = self.position.rows_left {
+            notes.push(format!(
+                "Each batch evaluates the condition anew; the job changes at most {}",
+                quantity(rows, "row")
+            ));
+        }
         if self.queries.ignores_foreign_keys {
             notes.push(format!("Foreign keys refer to {table}, and are enforced only with --fk"));
         }
@@ -110,8 +124,12 @@ impl Plan {
 }
 
 /// Reads the schema, and checks that the statement can run in batches.
-pub(super) async fn analyze(connection: &Connection, sql: &str) -> Result<Queries, Failure> {
-    let statement = BatchStatement::parse(sql).map_err(|reason| refusal(&reason))?;
+pub(super) async fn analyze(
+    connection: &Connection,
+    args: &Batch,
+    sql: &str,
+) -> Result<Queries, Failure> {
+    let statement = BatchStatement::parse_clauses(sql).map_err(|reason| refusal(&reason))?;
     if let Some(parameter) = tokens(sql).find(|token| token.kind == TokenKind::Variable) {
         return Err(refusal(&format!("it has the parameter {}; write its value", parameter.text)));
     }
@@ -142,8 +160,16 @@ pub(super) async fn analyze(connection: &Connection, sql: &str) -> Result<Querie
     let key = primary_key(&table, &key_columns).or_else(|| rowid_key(&table)).ok_or_else(|| {
         refusal("the columns rowid, _rowid_ and oid hide the row ID; rename one of them")
     })?;
-    batch::check(&statement, &key.columns, &objects, enforces_foreign_keys)
+    let equivalence = batch::check(&statement, &key.columns, &objects, enforces_foreign_keys)
         .map_err(|reason| refusal(&reason))?;
+    if let Equivalence::ConditionMayChange(reason) = equivalence
+        && !args.as_it_runs
+    {
+        return Err(refusal(&format!(
+            "{reason}. Or add --as-it-runs, if each batch may evaluate the condition on the data \
+             of its moment"
+        )));
+    }
     let ignores_foreign_keys = !enforces_foreign_keys && is_parent(&objects, &table.name);
     Ok(Queries {
         sql: sql.to_owned(),

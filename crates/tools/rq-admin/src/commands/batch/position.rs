@@ -24,6 +24,9 @@ pub(super) struct Position {
     pub(super) first_write: Option<WriteId>,
     /// The number of batches that are known to have changed rows, in all runs.
     pub(super) batches: u64,
+    /// With `--as-it-runs`, how many of the rows that the plan has counted are left to change.
+    #[serde(default, rename = "left", skip_serializing_if = "Option::is_none")]
+    pub(super) rows_left: Option<u64>,
 }
 
 /// A range of keys that includes its end.
@@ -45,6 +48,11 @@ impl Position {
     pub(super) fn advance(&mut self, key: Key) {
         let range = self.range.take().filter(|range| range.end != key);
         self.range = range.map(|range| KeyRange { start: key, excludes_start: true, ..range });
+    }
+
+    /// Records that a batch has changed, or may have changed, this many rows.
+    pub(super) fn count_changed(&mut self, rows: u64) {
+        self.rows_left = self.rows_left.map(|left| left.saturating_sub(rows));
     }
 
     /// The value of `--resume`. Its checksum ties it to the statement and the table's key.

@@ -48,7 +48,7 @@ pub(super) async fn conclude(job: &Job<'_>, result: Result<(), Failure>) -> Resu
     if let Some((text, details)) = describe_doubt(job) {
         lines.push(text);
         data["in_doubt"] = details;
-    } else if !is_complete && !job.has_lost_position {
+    } else if !is_complete && !job.cannot_continue {
         let command = continuation(job, &job.position);
         lines.push(format!("To continue: {command}"));
         data["continue"] = json!(command);
@@ -119,6 +119,7 @@ fn describe_doubt(job: &Job<'_>) -> Option<(String, Value)> {
     let keys: Vec<_> = job.in_doubt.iter().map(|key| key.literals().join(", ")).collect();
     let mut applied = Position { batches: job.position.batches + 1, ..job.position.clone() };
     applied.advance(end.clone());
+    applied.count_changed(keys.len() as u64);
     let range = KeyRange { start, excludes_start: false, end };
     let query = job.queries.select("*", &within(&job.queries, &range));
     let (if_applied, if_not_applied) =
@@ -144,9 +145,12 @@ fn continuation(job: &Job<'_>, position: &Position) -> String {
     let Job { context, args, .. } = job;
     let sql = &job.queries.sql;
     let mut flags = vec![format!("--resume={}", position.encode(sql, &job.queries.key))];
-    for (name, is_set) in
-        [("repeatable", args.repeatable), ("fk", args.fk), ("yes", context.consent.yes)]
-    {
+    for (name, is_set) in [
+        ("repeatable", args.repeatable),
+        ("as-it-runs", args.as_it_runs),
+        ("fk", args.fk),
+        ("yes", context.consent.yes),
+    ] {
         flags.extend(is_set.then(|| format!("--{name}")));
     }
     flags.extend(args.max_rows.map(|rows| format!("--max-rows={rows}")));
