@@ -126,6 +126,39 @@ fn the_statement_may_begin_with_a_comment_and_come_from_a_file_or_standard_input
 }
 
 #[test]
+fn a_job_by_row_id_ends_only_if_the_rows_may_have_been_renumbered() {
+    const REBUILD: &str = "CREATE TABLE u AS SELECT * FROM t ORDER BY id DESC; DROP TABLE t; \
+                           ALTER TABLE u RENAME TO t";
+    const SWAP: &str = "ALTER TABLE t RENAME TO u; CREATE TABLE t AS SELECT * FROM u";
+    let sql = |sql: &str| format!("rqsh --yes -c '{sql}'");
+    let restore = "rqctl backup create b.sqlite; rqctl api POST /db/load -d @b.sqlite";
+    let cases = [
+        ("-history-keep=1h", sql("CREATE TABLE u (x); DROP TABLE u"), 0, "20 rows of t updated"),
+        ("-history-keep=1h", sql("ALTER TABLE t ADD m"), 0, "20 rows of t updated"),
+        ("-history-keep=1h", sql("VACUUM"), 11, "was a VACUUM"),
+        ("-history-keep=1h", sql(REBUILD), 11, "the table"),
+        ("-history-keep=1h", sql(&format!("BEGIN; {REBUILD}; COMMIT")), 11, "the table"),
+        ("-history-keep=1h", sql(SWAP), 11, "the table"),
+        ("-history-keep=1h", restore.to_owned(), 11, "restore"),
+        ("-history-keep=0", sql("CREATE TABLE u (x)"), 11, "cannot be excluded"),
+    ];
+    std::thread::scope(|scope| {
+        for (flag, change, code, text) in cases {
+            scope.spawn(move || {
+                let node = Node::builder().flags([flag]).start();
+                // What precedes the job does not count.
+                execute(&node, "CREATE TABLE t (x); VACUUM");
+                let desk = create_table(&node, "(id, n)", 30);
+                let first = desk.expect(&format!("{INCREMENT} {ONE_BATCH}"), 0, "10 rows of t");
+                desk.ok(&change);
+                desk.expect(&continuation(&first), code, text);
+                assert_eq!(updated_once(&node), if code == 0 { 30 } else { 10 }, "{change}");
+            });
+        }
+    });
+}
+
+#[test]
 fn an_undo_leaves_other_jobs_with_the_same_long_statement() {
     let mut node = Node::start();
     let desk = create_table(&node, KEYED, 90);

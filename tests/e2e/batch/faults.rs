@@ -143,6 +143,7 @@ fn a_batch_notices_what_has_changed_since_its_search() {
         (KEYED, "UPDATE t SET n = 7 WHERE id = 15", 0, "39 rows of t updated", 39),
         (KEYED, "VACUUM", 0, "40 rows of t updated", 40),
         (KEYED, trigger, 11, "the trigger wipe", 10),
+        ("(id, n)", "CREATE TABLE other (x); CREATE INDEX i ON t (n)", 0, "40 rows of t", 40),
         ("(id, n)", "DELETE FROM t WHERE id = 1; VACUUM", 11, "Start a new job", 9),
     ] {
         let (node, host, held) = start_behind_proxy();

@@ -55,6 +55,8 @@ pub struct HistoryRequest {
     pub rows: usize,
     /// Whether to list only changes of the schema, with their losses.
     pub is_schema_only: bool,
+    /// The index of a log entry. Only later entries are searched.
+    pub after: Option<u64>,
 }
 
 /// The result of a search.
@@ -71,6 +73,9 @@ pub struct WriteList {
     pub gaps: Vec<Gap>,
     /// Sentences that say what the search could not see, including the gaps.
     pub warnings: Vec<String>,
+    /// With `after`, the newest `VACUUM` that the search has passed, whatever the criteria are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vacuum: Option<WriteId>,
 }
 
 impl WriteList {

@@ -129,7 +129,8 @@ impl Listing {
         self.discard_false_match();
         self.list.warnings.extend(self.coverage.warnings());
         self.list.warnings.extend(self.shape.as_ref().and_then(Shape::warning));
-        WriteList { gaps: self.coverage.gaps, ..self.list }
+        let vacuum = self.request.after.and(self.landmarks.vacuum);
+        WriteList { gaps: self.coverage.gaps, vacuum, ..self.list }
     }
 
     /// Removes a large write that has turned out not to contain the requested row.

@@ -120,6 +120,7 @@ fn parse_query(query: &str) -> Result<HistoryRequest, String> {
             "min_rows" => criteria.min_rows = parse(name, &value)?,
             "like" => criteria.like = Some(parse(name, &value)?),
             "before" => criteria.before = Some(parse(name, &value)?),
+            "after_index" => request.after = Some(parse(name, &value)?),
             "row" => request.row = Some(value),
             "schema" => request.is_schema_only = value.is_empty() || parse(name, &value)?,
             "limit" => request.limit = parse(name, &value)?,
@@ -127,8 +128,8 @@ fn parse_query(query: &str) -> Result<HistoryRequest, String> {
             "" | "pretty" | "timeout" => {}
             _ => {
                 return Err(format!(
-                    "{}; use id, since, until, table, by, min_rows, like, before, row, schema, \
-                     limit or rows",
+                    "{}; use id, since, until, table, by, min_rows, like, before, after_index, \
+                     row, schema, limit or rows",
                     UnknownParameter(name)
                 ));
             }

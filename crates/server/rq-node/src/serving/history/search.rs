@@ -57,7 +57,8 @@ impl<'a> Search<'a> {
     ) -> Result<WriteList, Error> {
         let is_current = self.reads.sync(CATCH_UP_TIMEOUT).await.is_ok();
         let shape = self.shape(&request.criteria, &viewer).await?;
-        let range = self.range(&request.criteria);
+        let (first, last) = self.range(&request.criteria).into_inner();
+        let range = first.max(request.after.unwrap_or_default().saturating_add(1))..=last;
         let names_writes = !request.criteria.ids.is_empty();
         let memory = &self.reads.base.memory;
         let permit = memory.list_permits.acquire().await;

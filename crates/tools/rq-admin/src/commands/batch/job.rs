@@ -199,9 +199,14 @@ impl<'a> Job<'a> {
         if integer(&version)? != self.queries.schema_version {
             let queries =
                 Box::pin(plan::analyze(&self.connection, self.args, &self.queries.sql)).await?;
-            if !queries.key.is_stable || queries.key != self.queries.key {
-                self.cannot_continue = true;
-                return Err(plan::lost_position(&queries).into());
+            let adopted = if queries.key == self.queries.key {
+                Box::pin(plan::adopt_schema(&self.connection, &queries, &mut self.position)).await
+            } else {
+                Err(plan::lost_position(&queries.statement.table, "the primary key has changed"))
+            };
+            if let Err(failure) = adopted {
+                self.cannot_continue = failure.exit == Exit::Refused;
+                return Err(failure.into());
             }
             self.queries = queries;
         }
@@ -265,6 +270,9 @@ impl<'a> Job<'a> {
             self.rows += written.rows;
             self.batches += 1;
             self.position.count_changed(written.rows);
+            if !self.queries.key.is_stable && written.index > 0 {
+                self.position.valid_at_index = Some(written.index);
+            }
             self.position.batches += 1;
             self.position.first_write = self.position.first_write.or(written.id);
         }

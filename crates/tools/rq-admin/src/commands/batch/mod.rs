@@ -12,6 +12,7 @@ mod key;
 mod position;
 mod queries;
 mod recorded;
+mod row_ids;
 mod source;
 
 use std::time::Duration;

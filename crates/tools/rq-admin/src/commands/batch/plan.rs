@@ -17,6 +17,7 @@ use super::{
     key::Key,
     position::{KeyRange, Position},
     queries::{Queries, TableKey},
+    row_ids,
 };
 use crate::{
     cli::Batch,
@@ -54,6 +55,12 @@ impl Plan {
             Some(text) => Position::decode(text, sql, &queries.key)?,
             None => Position {
                 job: fastrand::u64(..1 << 48),
+                // This must be read before the keys.
+                valid_at_index: if queries.key.is_stable {
+                    None
+                } else {
+                    row_ids::newest_write(&connection.client).await
+                },
                 range: match find_range(connection, &queries, &queries.matches()).await {
                     Err(error) if error.is_query_timeout() => {
                         find_range(connection, &queries, "1").await?
@@ -64,8 +71,8 @@ impl Plan {
                 ..Position::default()
             },
         };
-        if position.schema_version != queries.schema_version && !queries.key.is_stable {
-            return Err(lost_position(&queries));
+        if position.schema_version != queries.schema_version {
+            adopt_schema(connection, &queries, &mut position).await?;
         }
         let Some(range) = &position.range else {
             return Ok(Self { queries, position, rows: Some(0), undo_note: None });
@@ -106,7 +113,7 @@ impl Plan {
         ];
         if !self.queries.key.is_stable {
             notes.push(format!(
-                "{table} has no NOT NULL primary key, so VACUUM or a change of the schema stops the job"
+                "{table} has no NOT NULL primary key, so a VACUUM, a restore or a rebuild of it ends the job"
             ));
         }
         if let Some(rows) = self.position.rows_left {
@@ -246,12 +253,30 @@ pub(super) fn within(queries: &Queries, range: &KeyRange) -> String {
     format!("{} AND {}", queries.compare(operator, &range.start), queries.compare("<=", &range.end))
 }
 
+/// Moves a position to the version of the schema under which `queries` were checked.
+///
+/// # Errors
+/// [`Exit::Refused`] if the rows may have other keys now.
+pub(super) async fn adopt_schema(
+    connection: &Connection,
+    queries: &Queries,
+    position: &mut Position,
+) -> Result<(), Failure> {
+    let table = &queries.statement.table;
+    if !queries.key.is_stable
+        && let Some(cause) = row_ids::doubt(&connection.client, table, position).await?
+    {
+        return Err(lost_position(table, &cause));
+    }
+    position.schema_version = queries.schema_version;
+    Ok(())
+}
+
 /// The failure of a job whose keys may no longer name the same rows.
-pub(super) fn lost_position(queries: &Queries) -> Failure {
+pub(super) fn lost_position(table: &str, cause: &str) -> Failure {
     let message = format!(
-        "the job cannot continue, because VACUUM or a change of the schema may have given the rows \
-         of {} other keys. Start a new job, with a condition that excludes the rows that are done",
-        queries.statement.table
+        "the job cannot continue, because the rows of {table} may have other keys now: {cause}. \
+         Start a new job, with a condition that excludes the rows that are done"
     );
     Failure::new(Exit::Refused, message)
 }

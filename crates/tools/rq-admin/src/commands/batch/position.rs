@@ -19,6 +19,9 @@ pub(super) struct Position {
     /// The version of the schema under which the keys were read.
     #[serde(rename = "schema")]
     pub(super) schema_version: i64,
+    /// If the key is the row ID, the index of a log entry after which the keys were still valid.
+    #[serde(default, rename = "index", skip_serializing_if = "Option::is_none")]
+    pub(super) valid_at_index: Option<u64>,
     /// The first batch that is known to have changed rows.
     #[serde(rename = "write")]
     pub(super) first_write: Option<WriteId>,

@@ -151,6 +151,14 @@ pub(crate) async fn fetch(
     parameters.extend(criteria.before.map(|id| ("before", id.to_string())));
     parameters.extend(args.row.clone().map(|key| ("row", key)));
     parameters.extend(args.schema.then(|| ("schema", "true".to_owned())));
+    request_list(client, &parameters).await
+}
+
+/// Requests a list of writes with these query parameters.
+pub(crate) async fn request_list(
+    client: &Client,
+    parameters: &[(&str, String)],
+) -> Result<WriteList, Failure> {
     let query: Vec<_> = parameters
         .iter()
         .map(|(name, value)| format!("{name}={}", percent_encode(value)))

@@ -6,7 +6,10 @@ mod list;
 pub(super) mod text;
 mod undo;
 
-pub(crate) use self::{list::fetch as fetch_writes, undo::plan_undo};
+pub(crate) use self::{
+    list::{fetch as fetch_writes, request_list},
+    undo::plan_undo,
+};
 pub use self::{
     list::{list, run},
     undo::{UndoFailure, undo},
