@@ -2,6 +2,7 @@
 
 mod as_it_runs;
 mod faults;
+mod scans;
 mod search;
 
 use std::fs;

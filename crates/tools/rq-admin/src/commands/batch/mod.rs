@@ -6,6 +6,7 @@
 mod job;
 mod plan;
 mod report;
+mod scans;
 mod undo_space;
 
 mod key;
@@ -124,6 +125,11 @@ async fn prepare(
         ));
     }
     plan.undo_note = Box::pin(undo_space::note(connection, &plan)).await;
+    if plan.position.range.is_some() {
+        // The warnings are only advice, so a failure to find them stops no job.
+        plan.warnings =
+            Box::pin(scans::warnings(connection, &plan.queries)).await.unwrap_or_default();
+    }
     Ok(plan)
 }
 
@@ -132,6 +138,7 @@ fn confirm(context: &Context, plan: &Plan) -> Result<(), Failure> {
         context.say(&plan.change());
     }
     plan.notes().iter().for_each(|note| context.say(note));
+    plan.warnings.iter().for_each(|warning| warn(warning));
     let danger = context.production.clone().map_or(Danger::Moderate, Danger::Severe);
     context.consent.ask(&plan.change(), &danger)
 }

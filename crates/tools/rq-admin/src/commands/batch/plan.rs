@@ -42,6 +42,8 @@ pub(super) struct Plan {
     pub(super) rows: Option<u64>,
     /// Says that the history has no space for the job.
     pub(super) undo_note: Option<String>,
+    /// Name the tables that every batch would read in full.
+    pub(super) warnings: Vec<String>,
 }
 
 impl Plan {
@@ -75,7 +77,13 @@ impl Plan {
             adopt_schema(connection, &queries, &mut position).await?;
         }
         let Some(range) = &position.range else {
-            return Ok(Self { queries, position, rows: Some(0), undo_note: None });
+            return Ok(Self {
+                queries,
+                position,
+                rows: Some(0),
+                undo_note: None,
+                warnings: Vec::new(),
+            });
         };
         let condition = format!("{} AND {}", queries.matches(), within(&queries, range));
         let rows =
@@ -91,7 +99,7 @@ impl Plan {
                 )
             })?);
         }
-        Ok(Self { queries, position, rows, undo_note: None })
+        Ok(Self { queries, position, rows, undo_note: None, warnings: Vec::new() })
     }
 
     /// The change in one line, for the prompt.
@@ -122,7 +130,7 @@ impl Plan {
                 quantity(rows, "row")
             ));
         }
-        if self.queries.ignores_foreign_keys {
+        if !self.queries.enforces_foreign_keys && is_parent(&self.queries.objects, table) {
             notes.push(format!("Foreign keys refer to {table}, and are enforced only with --fk"));
         }
         notes.extend(self.undo_note.clone());
@@ -177,13 +185,13 @@ pub(super) async fn analyze(
              of its moment"
         )));
     }
-    let ignores_foreign_keys = !enforces_foreign_keys && is_parent(&objects, &table.name);
     Ok(Queries {
         sql: sql.to_owned(),
         statement,
         key,
         schema_version: integer(&version)?,
-        ignores_foreign_keys,
+        objects,
+        enforces_foreign_keys,
     })
 }
 

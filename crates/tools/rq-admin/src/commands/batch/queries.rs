@@ -4,6 +4,7 @@ use rq_client::{Statement, Value};
 use rq_sql::{
     batch::{BatchStatement, marker},
     quote_identifier,
+    schema::SchemaObject,
 };
 
 use super::key::{self, Key};
@@ -16,8 +17,9 @@ pub(super) struct Queries {
     pub(super) statement: BatchStatement,
     pub(super) key: TableKey,
     pub(super) schema_version: i64,
-    /// Whether foreign keys refer to the table, and are not enforced.
-    pub(super) ignores_foreign_keys: bool,
+    /// The definitions of that version.
+    pub(super) objects: Vec<SchemaObject>,
+    pub(super) enforces_foreign_keys: bool,
 }
 
 /// The columns in whose order a job visits the rows.

@@ -28,10 +28,13 @@ const LARGE_UNDO_ROWS: u64 = 500_000;
 /// The report of `--dry-run`.
 pub(super) fn dry_run(plan: &Plan) -> Report {
     let (change, notes) = (plan.change(), plan.notes());
-    let text = format!("{change}\n{}\nNothing was changed\n", notes.join("\n"));
+    let mut lines = notes.clone();
+    lines.extend(plan.warnings.iter().map(|warning| format!("Warning: {warning}")));
+    let text = format!("{change}\n{}\nNothing was changed\n", lines.join("\n"));
     let data = json!({
         "dry_run": true, "change": change, "notes": notes, "rows": plan.rows,
         "table": plan.queries.statement.table, "key": plan.queries.key.columns,
+        "warnings": plan.warnings,
     });
     Report { data, names: Vec::new(), text }
 }

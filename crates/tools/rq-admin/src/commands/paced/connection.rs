@@ -158,13 +158,31 @@ impl Connection {
         queries: [&str; N],
         time_limit: Duration,
     ) -> Result<[Rows; N], RequestError> {
+        self.read_statements(queries.map(Statement::new), time_limit).await
+    }
+
+    /// Runs a query that may have parameters.
+    pub(crate) async fn read_one(
+        &self,
+        query: Statement,
+        time_limit: Duration,
+    ) -> Result<Rows, RequestError> {
+        let [rows] = self.read_statements([query], time_limit).await?;
+        Ok(rows)
+    }
+
+    async fn read_statements<const N: usize>(
+        &self,
+        queries: [Statement; N],
+        time_limit: Duration,
+    ) -> Result<[Rows; N], RequestError> {
         let params = Params {
             level: self.level,
             exact: true,
             db_timeout: time_limit.into(),
             ..Params::default()
         };
-        let statements = [&self.pragmas[..], &queries.map(Statement::new)].concat();
+        let statements = [&self.pragmas[..], &queries].concat();
         let results = self.own_results(self.client.query(&statements, &params).await?)?;
         let tables = results.into_iter().map(rows).collect::<Result<Vec<_>, _>>()?;
         tables.try_into().map_err(|_| unexpected_response().into())

@@ -1,0 +1,339 @@
+//! Finds the tables that every batch would read in full, and the index or key that avoids that.
+//!
+//! SQLite's query plan says which tables are scanned. The columns in the advice come from the
+//! tokens of the statement, and are left out if those are unclear.
+
+use std::collections::BTreeSet;
+
+use rq_api::results::Cell;
+use rq_client::Statement;
+use rq_sql::{
+    batch::marker,
+    quote_identifier,
+    schema::{ConstraintKind, ObjectKind, SchemaObject, TableDefinition},
+    token::{TokenKind, tokens},
+};
+
+use super::{plan::QUERY_TIMEOUT, queries::Queries};
+use crate::commands::paced::connection::{Connection, RequestError, Rows, integer};
+
+/// A scan of fewer rows costs little beside the batch itself.
+const LARGE_TABLE_ROWS: i64 = 1000;
+
+/// The steps of a query plan that compute a whole subquery once for each statement.
+const WHOLE_SUBQUERIES: [&str; 4] =
+    ["MATERIALIZE", "CO-ROUTINE", "LIST SUBQUERY", "SCALAR SUBQUERY"];
+
+/// A table that a batch reads in full.
+struct Scan {
+    table: String,
+    warning: String,
+}
+
+/// A row of `EXPLAIN QUERY PLAN`.
+struct PlanStep {
+    id: i64,
+    parent: i64,
+    detail: String,
+}
+
+/// A significant token. A name is in lowercase and without quotes.
+struct Word {
+    text: String,
+    is_name: bool,
+    /// The number of parentheses that enclose the token.
+    depth: usize,
+}
+
+/// One warning for each large table that the batches would scan.
+pub(super) async fn warnings(
+    connection: &Connection,
+    queries: &Queries,
+) -> Result<Vec<String>, RequestError> {
+    let tables: Vec<_> =
+        queries.objects.iter().filter_map(|object| TableDefinition::parse(&object.sql)).collect();
+    let mut scans = Vec::new();
+    if queries.enforces_foreign_keys && queries.statement.is_delete() {
+        scans = foreign_key_scans(connection, &tables, &queries.statement.table).await?;
+    }
+    let mut write = queries.write("0", "[]".to_owned());
+    // Only real batches have the marker.
+    write.sql = write.sql.replacen(&marker("0"), "EXPLAIN QUERY PLAN", 1);
+    let steps = plan_steps(connection.read_one(write, QUERY_TIMEOUT).await?);
+    scans.extend(statement_scans(queries, &tables, &steps));
+
+    let (mut warnings, mut seen) = (Vec::new(), BTreeSet::new());
+    for Scan { table, warning } in scans {
+        let name = quote_identifier(&table);
+        let count = format!("SELECT count(*) FROM (SELECT 1 FROM {name} LIMIT {LARGE_TABLE_ROWS})");
+        let [count] = connection.read([&count], QUERY_TIMEOUT).await?;
+        if integer(&count)? == LARGE_TABLE_ROWS && seen.insert(warning.clone()) {
+            warnings.push(warning);
+        }
+    }
+    Ok(warnings)
+}
+
+/// The children, also those of cascades, in which a deletion from `target` finds rows without an index.
+async fn foreign_key_scans(
+    connection: &Connection,
+    tables: &[TableDefinition],
+    target: &str,
+) -> Result<Vec<Scan>, RequestError> {
+    let mut scans = Vec::new();
+    let (mut pending, mut visited) = (Vec::from_iter(find_table(tables, target)), BTreeSet::new());
+    while let Some(parent) = pending.pop() {
+        if !visited.insert(&parent.name) {
+            continue;
+        }
+        for child in tables {
+            for constraint in &child.constraints {
+                let ConstraintKind::ForeignKey(reference) = &constraint.kind else { continue };
+                if !reference.table.eq_ignore_ascii_case(&parent.name) {
+                    continue;
+                }
+                if reference.on_delete == Some("CASCADE") {
+                    pending.push(child);
+                }
+                let key = if reference.columns.is_empty() {
+                    &parent.primary_key
+                } else {
+                    &reference.columns
+                };
+                let probe = child_lookup(parent, key, child, &constraint.columns);
+                let steps = plan_steps(connection.read_one(probe, QUERY_TIMEOUT).await?);
+                if steps.iter().any(|step| scanned_name(&step.detail) == Some("child")) {
+                    let warning = format!(
+                        "for each row deleted from {}, a foreign key reads all of {} while other \
+                         writes wait. To avoid that: {}",
+                        parent.name,
+                        child.name,
+                        index_advice(child, &constraint.columns)
+                    );
+                    scans.push(Scan { table: child.name.clone(), warning });
+                }
+            }
+        }
+    }
+    Ok(scans)
+}
+
+/// Explains a join that compares as the foreign key does, with the parent's collation and affinity.
+fn child_lookup(
+    parent: &TableDefinition,
+    key: &[String],
+    child: &TableDefinition,
+    columns: &[String],
+) -> Statement {
+    let comparisons = key.iter().zip(columns).map(|(key, column)| {
+        format!("parent.{} = child.{}", quote_identifier(key), quote_identifier(column))
+    });
+    Statement::new(format!(
+        "EXPLAIN QUERY PLAN SELECT 1 FROM {} AS parent CROSS JOIN {} AS child ON {}",
+        quote_identifier(&parent.name),
+        quote_identifier(&child.name),
+        Vec::from_iter(comparisons).join(" AND ")
+    ))
+}
+
+/// The scans of the statement's own subqueries, views and `FROM` clause.
+fn statement_scans(queries: &Queries, tables: &[TableDefinition], steps: &[PlanStep]) -> Vec<Scan> {
+    let words = reading_words(queries);
+    let mut scans = Vec::new();
+    for step in steps {
+        let Some(name) = scanned_name(&step.detail).map(str::to_ascii_lowercase) else { continue };
+        let Some(table) = resolve(&words, tables, &name) else { continue };
+        // The plan also has the scans of foreign keys, outside any subquery.
+        if step.parent == 0 && queries.statement.from.is_none() {
+            continue;
+        }
+        let list_column = list_column(&words, table);
+        let warning = match whole_subquery(steps, step) {
+            Some(subquery) if list_column.is_none() => {
+                let result = subquery.rsplit(' ').next().unwrap_or_default().to_ascii_lowercase();
+                let key = match compared_columns(&words, &result, None).join(", ") {
+                    columns if columns.is_empty() => "a primary key".to_owned(),
+                    columns => format!("the primary key ({columns})"),
+                };
+                format!(
+                    "every batch repeats a subquery that reads all of {} while other writes wait. \
+                     To avoid that, store its result in a table with {key}, and read that table",
+                    table.name
+                )
+            }
+            _ => {
+                let columns = list_column.map_or_else(
+                    || compared_columns(&words, &name, Some(table)),
+                    |column| vec![column],
+                );
+                format!(
+                    "every batch reads all of {} while other writes wait. To avoid that: {}",
+                    table.name,
+                    index_advice(table, &columns)
+                )
+            }
+        };
+        scans.push(Scan { table: table.name.clone(), warning });
+    }
+    scans
+}
+
+fn plan_steps(rows: Rows) -> Vec<PlanStep> {
+    let step = |row: Vec<Cell>| match <[Cell; 4]>::try_from(row).ok()? {
+        [Cell::Integer(id), Cell::Integer(parent), _, Cell::Text(detail)] => {
+            Some(PlanStep { id, parent, detail })
+        }
+        _ => None,
+    };
+    rows.into_iter().filter_map(step).collect()
+}
+
+/// The table or alias that a step reads in full. Building an automatic index does that too.
+fn scanned_name(detail: &str) -> Option<&str> {
+    let rest = match detail.strip_prefix("SEARCH ") {
+        Some(rest) if rest.contains(" USING AUTOMATIC ") => rest,
+        _ => detail.strip_prefix("SCAN ").filter(|rest| !rest.contains(" VIRTUAL TABLE "))?,
+    };
+    let name =
+        rest.split(" USING ").next()?.trim_end_matches(" LEFT-JOIN").trim_end_matches(" EXISTS");
+    Some(name.trim_start_matches("main."))
+}
+
+/// The description of the closest enclosing step that computes a whole subquery.
+fn whole_subquery<'a>(steps: &'a [PlanStep], step: &PlanStep) -> Option<&'a str> {
+    let parent = steps.iter().find(|other| other.id == step.parent && other.id < step.id)?;
+    if WHOLE_SUBQUERIES.iter().any(|kind| parent.detail.starts_with(kind)) {
+        return Some(&parent.detail);
+    }
+    whole_subquery(steps, parent)
+}
+
+/// The tokens of the clauses that can read other tables, followed by those of the views they name.
+fn reading_words(queries: &Queries) -> Vec<Word> {
+    let statement = &queries.statement;
+    // Outside parentheses, the `=` of an assignment would look like a comparison.
+    let mut found = words(statement.assignments.as_deref().unwrap_or_default());
+    found.retain(|word| word.depth > 0);
+    found.extend(words(&statement.with));
+    found.extend(words(&queries.matches()));
+    let mut views: Vec<&SchemaObject> =
+        queries.objects.iter().filter(|object| object.kind == ObjectKind::View).collect();
+    while let Some(position) = views
+        .iter()
+        .position(|view| found.iter().any(|word| view.name.eq_ignore_ascii_case(&word.text)))
+    {
+        found.extend(words(&views.swap_remove(position).sql));
+    }
+    found
+}
+
+fn words(sql: &str) -> Vec<Word> {
+    let (mut words, mut depth) = (Vec::new(), 0_usize);
+    for token in tokens(sql).filter(rq_sql::token::Token::is_significant) {
+        depth += usize::from(token.kind == TokenKind::OpenParenthesis);
+        let name = token.name().filter(|_| token.kind != TokenKind::String);
+        let text = name.as_deref().unwrap_or(token.text).to_ascii_lowercase();
+        words.push(Word { text, is_name: name.is_some(), depth });
+        depth = depth.saturating_sub(usize::from(token.kind == TokenKind::CloseParenthesis));
+    }
+    words
+}
+
+fn find_table<'a>(tables: &'a [TableDefinition], name: &str) -> Option<&'a TableDefinition> {
+    tables.iter().find(|table| table.name.eq_ignore_ascii_case(name))
+}
+
+/// The table that has this alias, or else this name.
+fn resolve<'a>(
+    words: &[Word],
+    tables: &'a [TableDefinition],
+    name: &str,
+) -> Option<&'a TableDefinition> {
+    let words: Vec<_> = words.iter().filter(|word| word.text != "as").collect();
+    let mut aliased = words.windows(2).filter(|pair| pair[1].text == name);
+    aliased.find_map(|pair| find_table(tables, &pair[0].text)).or_else(|| find_table(tables, name))
+}
+
+/// The column of `IN (SELECT column FROM table)` or `IN table`. An index on it replaces the list.
+fn list_column(words: &[Word], table: &TableDefinition) -> Option<String> {
+    let texts: Vec<_> = words.iter().map(|word| word.text.as_str()).collect();
+    let is_table = |name: &str| table.name.eq_ignore_ascii_case(name);
+    (0..texts.len()).find_map(|start| match texts[start..] {
+        ["in", "(", "select", "*", "from", name, ")", ..] | ["in", name, ..] if is_table(name) => {
+            Some(table.columns.first()?.name.clone())
+        }
+        ["in", "(", "select", column, "from", name, ")", ..]
+        | ["in", "(", "select", _, ".", column, "from", name, ")", ..]
+            if is_table(name) =>
+        {
+            Some(column.to_owned())
+        }
+        _ => None,
+    })
+}
+
+/// The columns of `alias` that `=` compares with other columns. Without the definition of its
+/// table, only qualified names count.
+fn compared_columns(words: &[Word], alias: &str, table: Option<&TableDefinition>) -> Vec<String> {
+    let has_column = |name: &str| {
+        table.is_some_and(|table| {
+            table.columns.iter().any(|column| column.name.eq_ignore_ascii_case(name))
+        })
+    };
+    let mut columns = Vec::new();
+    for (position, word) in words.iter().enumerate() {
+        if !matches!(word.text.as_str(), "=" | "==") {
+            continue;
+        }
+        let left = match &words[..position] {
+            [.., qualifier, dot, column] if dot.text == "." => (Some(qualifier), column),
+            [.., column] => (None, column),
+            [] => continue,
+        };
+        let right = match &words[position + 1..] {
+            [qualifier, dot, column, ..] if dot.text == "." => (Some(qualifier), column),
+            [column, ..] => (None, column),
+            [] => continue,
+        };
+        if !left.1.is_name || !right.1.is_name {
+            continue;
+        }
+        let qualified = [left, right]
+            .into_iter()
+            .find(|(qualifier, _)| qualifier.is_some_and(|word| word.text == alias));
+        let bare = [left, right]
+            .into_iter()
+            .find(|(qualifier, column)| qualifier.is_none() && has_column(&column.text));
+        if let Some((_, column)) = qualified.or(bare)
+            && !columns.contains(&column.text)
+        {
+            columns.push(column.text.clone());
+        }
+    }
+    columns
+}
+
+/// The statement that creates an index on these columns.
+fn index_advice(table: &TableDefinition, columns: &[String]) -> String {
+    if columns.is_empty() {
+        return format!(
+            "create an index on the columns by which the statement searches {}",
+            table.name
+        );
+    }
+    let index = quote_identifier(&format!("{}_by_{}", table.name, columns.join("_")));
+    let list = Vec::from_iter(columns.iter().map(|column| quote_identifier(column))).join(", ");
+    let mut advice = format!("CREATE INDEX {index} ON {} ({list})", quote_identifier(&table.name));
+    let untyped = table.columns.iter().find(|column| {
+        column.declared_type.is_empty()
+            && columns.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
+    });
+    if let Some(column) = untyped {
+        // SQLite cannot use an index without a numeric affinity to compare with a numeric column.
+        advice += &format!(
+            "; to be compared with a numeric column, {} needs a numeric type too",
+            column.name
+        );
+    }
+    advice
+}
