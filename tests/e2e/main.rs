@@ -27,6 +27,9 @@ mod sources;
 /// Returning free pages to the file system.
 mod shrink;
 
+/// Every command under every adverse condition.
+mod bad_day;
+
 /// A directory in which a test types commands.
 mod desk;
 
