@@ -60,7 +60,7 @@ impl Connector {
         let limits = TimeLimits { connect: self.connect, silence: IDLE_TIMEOUT, total: self.total };
         let options = settings.options(limits)?;
         let user = options.credentials.as_ref().map(|credentials| credentials.user.clone());
-        let client = Client::new(options)?;
+        let client = Client::new(options)?.with_server_timeout(self.total.unwrap_or_default());
         // Update these only on success: otherwise the old connection and its confirmations still apply.
         (self.settings, self.user) = (settings.clone(), user);
         Ok(client)

@@ -54,6 +54,8 @@ pub struct Client {
     pub(crate) headers: Vec<(&'static str, &'static str)>,
     /// See [`Client::with_cancel_key`].
     pub(crate) cancel_key: Option<u64>,
+    /// See [`Client::with_server_timeout`].
+    pub(crate) server_timeout: Option<Duration>,
     /// The cluster ID, if the host that last listed the members can relay requests to them.
     pub(crate) relaying_cluster: Arc<Mutex<Option<String>>>,
     /// The member for which all requests are meant; see [`Client::for_node`].
@@ -120,6 +122,7 @@ impl Client {
             trace: None,
             headers,
             cancel_key: None,
+            server_timeout: None,
             relaying_cluster,
             recipient: None,
             write_ids: None,
@@ -152,6 +155,7 @@ impl Client {
             trace: self.trace,
             headers: self.headers.clone(),
             write_ids: self.write_ids.clone(),
+            server_timeout: self.server_timeout,
             ..client
         })
     }
@@ -179,6 +183,15 @@ impl Client {
     #[must_use]
     pub fn with_cancel_key(self, key: u64) -> Self {
         Self { cancel_key: Some(key), ..self }
+    }
+
+    /// Returns a client whose changes and `strong` reads may wait this long for other writes, instead
+    /// of the 30 seconds that a server allows by default. A shorter time has no effect, and neither has
+    /// any on a request with its own parameter `timeout`.
+    #[must_use]
+    pub fn with_server_timeout(self, timeout: Duration) -> Self {
+        let default = Params::default().timeout.positive();
+        Self { server_timeout: Some(timeout).filter(|_| Some(timeout) > default), ..self }
     }
 
     /// Returns a client that adds a header to each request. An invalid name or value makes the requests fail.
@@ -265,7 +278,10 @@ impl Client {
     ///
     /// # Errors
     /// No host responded.
-    pub async fn send(&self, request: Request) -> Result<Response, Error> {
+    pub async fn send(&self, mut request: Request) -> Result<Response, Error> {
+        if let Some(timeout) = self.server_timeout {
+            request.allow_waiting(timeout);
+        }
         match &self.recipient {
             Some(recipient) => Box::pin(recipient.send(self, request)).await,
             None => self.send_to_hosts(request).await,

@@ -71,6 +71,20 @@ struct Source {
 }
 
 impl Request {
+    /// Lets both the server and the client wait this long, if the request queues behind other writes.
+    pub(crate) fn allow_waiting(&mut self, timeout: Duration) {
+        let (path, query) = self.target.split_once('?').unwrap_or((&self.target, ""));
+        let queues = self.effect == Effect::Write
+            || path == rq_api::paths::SHRINK
+            || query.split('&').any(|pair| pair == "level=strong");
+        if !queues || query.split('&').any(|pair| pair.starts_with("timeout=")) {
+            return;
+        }
+        let separator = if self.target.contains('?') { '&' } else { '?' };
+        self.target = format!("{}{separator}timeout={}ms", self.target, timeout.as_millis());
+        self.patience = self.patience.max(Some(timeout));
+    }
+
     /// A read without a body.
     pub fn get(target: impl Into<String>) -> Self {
         Self {

@@ -81,6 +81,10 @@ impl Context {
             None => Client::new(self.settings()?.options(self.limits())?)?
                 .with_header("user-agent", "rqctl"),
         };
+        let client = match self.global.timeout {
+            Some(timeout) => client.with_server_timeout(timeout),
+            None => client,
+        };
         Ok(client.with_trace(self.global.verbose.then_some(terminal::say)))
     }
 
