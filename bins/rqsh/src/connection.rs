@@ -17,13 +17,14 @@ use rq_api::{
     error::{Code, read_header},
     headers,
     nodes::{Contact, Node},
-    params::Params,
+    params::{Level, Params},
     results::stream::{self, Receiver, Tail},
 };
 use rq_client::{Client, Effect, Response, Statement};
 use rq_sync::lock;
 use rq_terminal::{
     failure::{Exit, Failure},
+    long_write,
     terminal::say,
 };
 use signal_hook::consts::SIGINT;
@@ -296,10 +297,12 @@ impl Connection {
             return Err(Failure::new(Exit::Interrupted, "interrupted; nothing was sent"));
         }
         let began = Instant::now();
+        let may_queue = call.effect == Effect::Write || call.params.level == Level::Strong;
         let begin = async {
             tokio::select! {
                 response = self.begin(call) => response.map_err(diagnostic::request_failure),
                 never = count_seconds(), if self.catches_interrupts => match never {},
+                never = self.explain_wait(), if may_queue => match never {},
             }
         };
         let response = match call.effect {
@@ -399,6 +402,24 @@ impl Connection {
             }
             say(&format!("{host} is not responding; retrying the query on {other}"));
         }
+    }
+
+    /// Names the long write for which a statement that begins now waits, until the future is dropped.
+    pub(crate) async fn explain_wait(&self) -> Infallible {
+        let (began, mut last_index) = (Instant::now(), None);
+        let watching = long_write::watch(
+            || Some(&self.client),
+            |write| {
+                // A younger write may be the statement itself.
+                if let Some(write) =
+                    write.filter(|write| Duration::from_secs(write.seconds) > began.elapsed())
+                    && last_index.replace(write.index) != Some(write.index)
+                {
+                    say(&long_write::describe(&write));
+                }
+            },
+        );
+        Box::pin(watching).await
     }
 
     /// Refreshes the member list in the background if it is stale.

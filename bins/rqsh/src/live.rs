@@ -249,6 +249,7 @@ impl Shell {
             tokio::select! {
                 sent = open.execute_all(statements) => Ok::<_, Failure>(sent),
                 never = count_seconds(), if self.invocation.is_interactive => match never {},
+                never = self.connection.explain_wait() => match never {},
             }
         });
         self.restore_live(open);

@@ -17,7 +17,7 @@ mod void;
 
 use rq_admin::{
     Context,
-    cli::{Restore, Snapshot},
+    cli::{Archive, Restore, Snapshot},
     commands::{
         activity::query,
         archive,
@@ -44,6 +44,22 @@ use crate::{
 /// # Errors
 /// The command failed, or its check did not pass.
 pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
+    let is_continuous = is_continuous(&command);
+    let running = Box::pin(dispatch(context, command));
+    if is_continuous { running.await } else { context.explain_waits(running).await }
+}
+
+/// Whether a command may run indefinitely, so that its duration is no sign of a wait.
+fn is_continuous(command: &Command) -> bool {
+    match command {
+        Command::Status(args) => args.watch,
+        Command::Archive(command) => matches!(command, Archive::Serve(_) | Archive::Watch(_)),
+        Command::App(_) | Command::Demo(_) | Command::Mount(_) | Command::Top { .. } => true,
+        _ => false,
+    }
+}
+
+async fn dispatch(context: &Context, command: Command) -> Result<u8, Failure> {
     let result = match command {
         #[cfg(target_os = "linux")]
         Command::Mount(args) => return rq_app::mount(context, args).await,

@@ -96,7 +96,7 @@ pub(super) fn execute(
     let context = Context::for_shell(flags, session);
     // A command may install a signal handler, after which Ctrl-C would no longer stop the shell.
     shell.connection.catch_interrupts();
-    let running = command(&context);
+    let running = context.explain_waits(command(&context));
     let result = match effect {
         Effect::Imports => shell.connection.finish(running),
         Effect::Reads | Effect::Changes => shell.connection.wait(running),

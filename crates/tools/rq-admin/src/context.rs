@@ -2,6 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
+    sync::OnceLock,
     time::Duration,
 };
 
@@ -9,7 +10,7 @@ use rq_blob::{encryption::Identities, split_query};
 use rq_client::{Client, Statement, TimeLimits};
 use rq_terminal::{
     failure::{Exit, Failure},
-    profile,
+    long_write, profile,
     progress::ProgressMode,
     report::{Format, Report, versioned},
     settings::Settings,
@@ -34,6 +35,8 @@ pub struct Context {
     pub consent: Consent,
     /// The shell's client, if the shell runs the command.
     client: Option<Client>,
+    /// The first client that the command has used.
+    used_client: OnceLock<Client>,
     /// See [`ShellSession::production`].
     pub(crate) production: Option<String>,
     /// See [`ShellSession::pragmas`].
@@ -55,7 +58,14 @@ impl Context {
     /// Creates a context that connects as the flags, the environment or a profile specify.
     pub fn new(global: GlobalOptions) -> Self {
         let consent = Consent { yes: global.yes, confirm: global.confirm.clone() };
-        Self { global, consent, client: None, production: None, pragmas: Vec::new() }
+        Self {
+            global,
+            consent,
+            client: None,
+            used_client: OnceLock::new(),
+            production: None,
+            pragmas: Vec::new(),
+        }
     }
 
     /// Creates a context that uses the shell's connection. Advice in messages then names dot commands.
@@ -85,7 +95,46 @@ impl Context {
             Some(timeout) => client.with_server_timeout(timeout),
             None => client,
         };
+        self.used_client.get_or_init(|| client.clone());
         Ok(client.with_trace(self.global.verbose.then_some(terminal::say)))
+    }
+
+    /// Runs a command. If that takes long while a long write runs, says so, also in a failure that
+    /// the write may have caused.
+    ///
+    /// # Errors
+    /// The command fails.
+    pub async fn explain_waits<T>(
+        &self,
+        command: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        let (mut current, mut last_index) = (None, None);
+        let watching = long_write::watch(
+            || self.used_client.get(),
+            |write| {
+                if let Some(write) = &write
+                    && last_index.replace(write.index) != Some(write.index)
+                {
+                    self.say(&long_write::describe(write));
+                }
+                current = write;
+            },
+        );
+        let result = tokio::select! {
+            biased;
+            result = command => result,
+            never = Box::pin(watching) => match never {},
+        };
+        result.map_err(|mut failure| {
+            let may_be_blocked =
+                matches!(failure.exit, Exit::NotReady | Exit::OutcomeUnknown | Exit::TimedOut);
+            if let Some(write) = current.filter(|_| may_be_blocked)
+                && !failure.message.contains("long write")
+            {
+                failure.message += &format!("\nNote: {}", long_write::describe(&write));
+            }
+            failure
+        })
     }
 
     /// The timeouts for ordinary requests.

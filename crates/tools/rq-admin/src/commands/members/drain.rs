@@ -8,6 +8,7 @@ use rq_client::Client;
 use rq_health::ImpairmentKind;
 use rq_terminal::{
     failure::{Exit, Failure},
+    long_write,
     progress::WaitIndicator,
     terminal::{self, Danger},
 };
@@ -236,6 +237,11 @@ async fn admit(
     };
     if let Some(reason) = obstacle(cluster, request) {
         return Ok(Attempt::Done(Admission::Blocked(reason)));
+    }
+    if request.waits
+        && let Ok(Some(write)) = long_write::find(client).await
+    {
+        return Ok(Attempt::Done(Admission::Blocked(long_write::describe(&write))));
     }
     if cluster.last_old_voter() == Some(name) {
         let reason = format!(

@@ -12,7 +12,10 @@ use rq_api::{
     paths,
 };
 use rq_client::{Client, Error, Request};
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    long_write,
+};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -26,6 +29,8 @@ use crate::{
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The pause before the cluster is surveyed again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a change waits for a long write, unless `--timeout` is given.
+const LONG_WRITE_TIMEOUT: Duration = Duration::from_secs(120);
 /// How often a change is rated before the command gives up.
 const ATTEMPTS_MAX: usize = 20;
 
@@ -140,6 +145,13 @@ impl RatedCluster {
         action: MemberAction,
     ) -> Result<Attempt, Failure> {
         self.require_leader()?;
+        // Forcing is a last resort, also for a write that can never finish.
+        if self.membership.is_some()
+            && action != MemberAction::ForceRemove
+            && wait_for_long_write(context, client).await?
+        {
+            return Ok(Attempt::Outdated("long writes keep running".to_owned()));
+        }
         let loses_vote = matches!(
             action,
             MemberAction::Demote | MemberAction::Remove | MemberAction::ForceRemove
@@ -182,6 +194,23 @@ impl RatedCluster {
         }
         Err(failure)
     }
+}
+
+/// Waits while a long write runs, and returns whether there was one. Behind that write, the leader
+/// would give up on a change after a few seconds, and yet make it later.
+async fn wait_for_long_write(context: &Context, client: &Client) -> Result<bool, Failure> {
+    let deadline = Instant::now() + context.timeout_or(None, LONG_WRITE_TIMEOUT);
+    let mut has_waited = false;
+    while let Ok(Some(write)) = long_write::find(client).await {
+        if Instant::now() >= deadline {
+            let message =
+                format!("timed out, and nothing was changed: {}", long_write::describe(&write));
+            return Err(Failure::new(Exit::TimedOut, message));
+        }
+        has_waited = true;
+        sleep(RETRY_INTERVAL).await;
+    }
+    Ok(has_waited)
 }
 
 /// Whether the list has the same members and voters as the leader's membership.
