@@ -34,7 +34,12 @@ use tokio::{
     sync::watch,
 };
 
-use crate::{cancel, diagnostic, own_writes::OwnWrites, server::Server};
+use crate::{
+    cancel, diagnostic,
+    own_writes::OwnWrites,
+    server::Server,
+    termination::{Activity, Termination},
+};
 
 /// The timeout for listing the members.
 const MEMBERS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -63,6 +68,7 @@ pub(crate) struct Connection {
     catches_interrupts: bool,
     /// Whether Ctrl-C terminates the program; empty until a handler is installed.
     interrupt_terminates: OnceLock<Arc<AtomicBool>>,
+    termination: Termination,
     members: Arc<Mutex<Members>>,
     /// The server program, once it is known.
     pub(crate) server: Option<Server>,
@@ -139,6 +145,7 @@ impl Connection {
             has_delayed_termination: AtomicBool::new(false),
             catches_interrupts: false,
             interrupt_terminates: OnceLock::new(),
+            termination: Termination::new(),
             members,
             server: None,
         })
@@ -250,6 +257,7 @@ impl Connection {
         let mut interrupt = self.interrupt.subscribe();
         let began = Instant::now();
         self.handle_interrupts();
+        let _write = self.termination.during_write(&self.runtime);
         let second_interrupt = async {
             if !self.catches_interrupts {
                 tokio::time::sleep(LONG_WRITE).await;
@@ -273,6 +281,11 @@ impl Connection {
             self.has_delayed_termination.store(true, Ordering::SeqCst);
         }
         result
+    }
+
+    /// Leaves SIGTERM and SIGHUP to an administrative command, until the result is dropped.
+    pub(crate) fn begin_command(&self) -> Activity<'_> {
+        self.termination.during_command(&self.runtime)
     }
 
     /// Runs a future that handles Ctrl-C itself.

@@ -209,9 +209,9 @@ impl Shell {
         self.run(item).or_else(|failure| exports::judge_failure(&item.text, failure))
     }
 
-    /// Whether a failure ends all scripts even with `--keep-going`, because the user pressed Ctrl-C.
+    /// Whether a failure ends all scripts even with `--keep-going`, because of Ctrl-C or another signal.
     pub(crate) fn is_stopped_by(&self, failure: &Failure) -> bool {
-        failure.exit == Exit::Interrupted || self.connection.is_interrupted()
+        failure.exit.is_signal() || self.connection.is_interrupted()
     }
 
     /// Runs one item of a script, and records whether the script continues.

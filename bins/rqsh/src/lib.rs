@@ -23,6 +23,7 @@ mod server;
 mod similar;
 mod sql;
 mod sqlite3_flags;
+mod termination;
 mod units;
 
 // The parts of the shell's state.

@@ -39,6 +39,7 @@ Exit codes (treat any other as a failure):
    12  not supported by the server
    13  with --exit-code: --dry-run would change something, or diff found a difference
   124  timed out
+  129  SIGHUP
   130  Ctrl-C
   143  SIGTERM";
 

@@ -17,7 +17,7 @@ mod void;
 
 use rq_admin::{
     Context,
-    cli::{Archive, Restore, Snapshot},
+    cli::{Archive, History, HistoryCommand, Leader, Node, Query, Restore, Snapshot, Transaction},
     commands::{
         activity::query,
         archive,
@@ -31,11 +31,12 @@ use rq_admin::{
         restore::{plan, replace},
         rows, shrink,
     },
+    signals::report_interruption,
 };
 use rq_terminal::{failure::Failure, terminal};
 
 use crate::{
-    cli::{self, Command},
+    cli::{self, Command, Recover},
     complete,
 };
 
@@ -44,8 +45,14 @@ use crate::{
 /// # Errors
 /// The command failed, or its check did not pass.
 pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
-    let is_continuous = is_continuous(&command);
-    let running = Box::pin(dispatch(context, command));
+    let (is_continuous, remainder) = (is_continuous(&command), remainder(context, &command));
+    let running = Box::pin(async {
+        let dispatched = Box::pin(dispatch(context, command));
+        match remainder {
+            Some(remainder) => report_interruption(dispatched, &remainder).await,
+            None => dispatched.await,
+        }
+    });
     if is_continuous { running.await } else { context.explain_waits(running).await }
 }
 
@@ -57,6 +64,42 @@ fn is_continuous(command: &Command) -> bool {
         Command::App(_) | Command::Demo(_) | Command::Mount(_) | Command::Top { .. } => true,
         _ => false,
     }
+}
+
+/// What a signal leaves of a command that sends a change, and does not handle signals itself.
+fn remainder(context: &Context, command: &Command) -> Option<String> {
+    let check: &[&str] = match command {
+        _ if context.global.dry_run => return None,
+        Command::Node(Node::Drain { node, hold: Some(_), .. }) => {
+            let resume = context.command(&["node", "resume", node]);
+            return Some(format!("the drain may still take effect; to end it: {resume}"));
+        }
+        Command::Api(args) if !args.method.eq_ignore_ascii_case("GET") => {
+            return Some("the request may still take effect".to_owned());
+        }
+        Command::Node(
+            Node::Demote { .. }
+            | Node::Drain { .. }
+            | Node::Promote { .. }
+            | Node::Remove { .. }
+            | Node::Resume { .. },
+        )
+        | Command::Leader(Leader::Stepdown | Leader::Transfer { .. })
+        | Command::Recover(Recover::Apply { .. } | Recover::Repair { .. } | Recover::Skip { .. }) => {
+            &["status"]
+        }
+        Command::Undo(_)
+        | Command::History(History { command: Some(HistoryCommand::Forget { .. }), .. }) => {
+            &["history"]
+        }
+        Command::Query(Query::Cancel { .. }) => &["query", "list"],
+        Command::Transaction(Transaction::Abort { .. }) => &["transaction", "list"],
+        Command::Archive(Archive::Hold { .. } | Archive::Release(_) | Archive::Unhold { .. }) => {
+            &["archive", "show"]
+        }
+        _ => return None,
+    };
+    Some(format!("the change may still take effect; see {}", context.command(check)))
 }
 
 async fn dispatch(context: &Context, command: Command) -> Result<u8, Failure> {

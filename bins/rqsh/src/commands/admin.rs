@@ -6,6 +6,7 @@ use clap::{Arg, Args, FromArgMatches as _};
 use rq_admin::{
     Context, ShellSession,
     cli::{GlobalOptions, attach_compress_value, reason, unless_accidental_help},
+    signals::report_interruption,
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -15,6 +16,9 @@ use rq_terminal::{
 
 use super::arguments::Arguments;
 use crate::shell::Shell;
+
+const UNCERTAIN_CHANGE: &str = "the change may still take effect, see .status. If rqctl query \
+                                list shows a write, rqctl query cancel stops it";
 
 /// What a command does to the cluster. This determines how Ctrl-C is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,16 +101,23 @@ pub(super) fn execute(
     // A command may install a signal handler, after which Ctrl-C would no longer stop the shell.
     shell.connection.catch_interrupts();
     let running = context.explain_waits(command(&context));
+    let activity = shell.connection.begin_command();
     let result = match effect {
         Effect::Imports => shell.connection.finish(running),
-        Effect::Reads | Effect::Changes => shell.connection.wait(running),
+        Effect::Reads => shell.connection.wait(report_interruption(running, "nothing was changed")),
+        Effect::Changes => shell.connection.wait(report_interruption(running, UNCERTAIN_CHANGE)),
     };
+    if let Err(Failure { exit: exit @ (Exit::HungUp | Exit::Terminated), .. }) = &result {
+        // The shell exits after its report, which the same signal must not cut short.
+        std::mem::forget(activity);
+        shell.scripts.exit_code = Some(*exit as u8);
+    } else {
+        drop(activity);
+    }
     result.map_err(|failure| match (failure.exit, effect) {
-        (Exit::Interrupted, Effect::Changes) => Failure::new(
-            Exit::Interrupted,
-            "interrupted; the change may still take effect, see .status. If rqctl query list \
-             shows a write, rqctl query cancel stops it",
-        ),
+        (Exit::Interrupted, Effect::Changes) => {
+            Failure::new(Exit::Interrupted, format!("interrupted; {UNCERTAIN_CHANGE}"))
+        }
         _ => failure,
     })?;
     // The command may have changed the schema.

@@ -1,7 +1,31 @@
-//! Handles Ctrl-C and SIGTERM for work that needs cleanup.
+//! Handles Ctrl-C, SIGTERM and SIGHUP for work that needs cleanup, or whose outcome must be reported.
+
+use std::{
+    fs,
+    future::pending,
+    sync::{
+        LazyLock,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use rq_terminal::failure::{Exit, Failure};
 use tokio::signal::unix::{self, SignalKind};
+
+/// Whether SIGHUP would have terminated the process when this module was first used. It would not
+/// under `nohup`, or with a handler that gives it another meaning. Only Linux reports that.
+static IS_HANGUP_FATAL: LazyLock<bool> = LazyLock::new(|| {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    ["SigIgn:", "SigCgt:"].iter().all(|field| {
+        let mask = status.lines().find_map(|line| line.strip_prefix(field));
+        // The lowest bit is signal 1, SIGHUP.
+        mask.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok())
+            .is_some_and(|mask| mask & 1 == 0)
+    })
+});
+
+/// Whether [`ignore_hangups`] was called.
+static IGNORES_HANGUPS: AtomicBool = AtomicBool::new(false);
 
 /// Runs `work` until it ends or a signal arrives. `rest` tells the user what an interruption leaves behind.
 ///
@@ -20,29 +44,66 @@ pub async fn unless_stopped<T>(
     }
 }
 
+/// Like [`unless_stopped`], for a whole command. That may first block on a password or on standard
+/// input, where a signal must keep its default action, and may handle signals itself later.
+///
+/// # Errors
+/// `command` fails, or is interrupted.
+pub async fn report_interruption<T>(
+    command: impl Future<Output = Result<T, Failure>>,
+    rest: &str,
+) -> Result<T, Failure> {
+    tokio::select! {
+        biased;
+        done = command => done,
+        (exit, name) = signal() => Err(Failure::new(exit, format!("{name}: {rest}"))),
+    }
+}
+
 /// Lets the process continue if its terminal closes, as under `nohup`. A job whose position is only
 /// in memory could not be continued otherwise, and nobody would see the command that it prints.
 pub fn ignore_hangups() {
-    // The handler outlives this listener.
-    drop(unix::signal(SignalKind::hangup()));
+    IGNORES_HANGUPS.store(true, Ordering::Relaxed);
+    if is_hangup_fatal() || !cfg!(target_os = "linux") {
+        // The handler outlives this listener.
+        drop(unix::signal(SignalKind::hangup()));
+    }
 }
 
-/// Waits for Ctrl-C or SIGTERM, and returns the corresponding failure.
+/// Whether the process was started with the default action for SIGHUP.
+pub fn is_hangup_fatal() -> bool {
+    *IS_HANGUP_FATAL
+}
+
+/// Waits for SIGHUP, unless the process is to continue after it.
+pub async fn hung_up() {
+    if is_hangup_fatal()
+        && let Ok(mut hangups) = unix::signal(SignalKind::hangup())
+    {
+        hangups.recv().await;
+        if !IGNORES_HANGUPS.load(Ordering::Relaxed) {
+            return;
+        }
+    }
+    pending().await
+}
+
+/// Waits for a signal that stops the command, and returns the corresponding failure.
 pub async fn stopped() -> Failure {
     let (exit, name) = signal().await;
     Failure::new(exit, name)
 }
 
-/// Waits for Ctrl-C or SIGTERM.
 async fn signal() -> (Exit, &'static str) {
     let (Ok(mut interrupt), Ok(mut terminate)) =
         (unix::signal(SignalKind::interrupt()), unix::signal(SignalKind::terminate()))
     else {
         // Without handlers, the signals keep their default action.
-        return std::future::pending().await;
+        return pending().await;
     };
     tokio::select! {
         _ = interrupt.recv() => (Exit::Interrupted, "interrupted"),
         _ = terminate.recv() => (Exit::Terminated, "terminated"),
+        () = hung_up() => (Exit::HungUp, "the terminal has closed"),
     }
 }

@@ -35,6 +35,8 @@ pub enum Exit {
     WouldChange = 13,
     /// The `--timeout` expired.
     TimedOut = 124,
+    /// Stopped by SIGHUP, as when the terminal closes.
+    HungUp = 129,
     /// Stopped by Ctrl-C.
     Interrupted = 130,
     /// Stopped by SIGTERM.
@@ -42,9 +44,9 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// Whether Ctrl-C or SIGTERM has stopped the command, which must then not continue with its next step.
+    /// Whether a signal has stopped the command, which must then not continue with its next step.
     pub fn is_signal(self) -> bool {
-        matches!(self, Self::Interrupted | Self::Terminated)
+        matches!(self, Self::HungUp | Self::Interrupted | Self::Terminated)
     }
 }
 

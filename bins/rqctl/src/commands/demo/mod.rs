@@ -118,6 +118,7 @@ async fn supervise(
     mut shell: Option<Child>,
     mut stops: StopSignals,
 ) -> io::Result<Option<ExitStatus>> {
+    let mut hangup = std::pin::pin!(signals::hung_up());
     loop {
         tokio::select! {
             // The failure of a client does not concern the demo.
@@ -125,6 +126,7 @@ async fn supervise(
             // In the shell, Ctrl-C cancels a statement.
             _ = stops.interrupt.recv(), if shell.is_none() => return Ok(None),
             _ = stops.terminate.recv() => break,
+            () = &mut hangup => break,
             () = sleep(POLL_INTERVAL) => cluster.processes.reap(),
         }
         if let Some(status) = shell.as_mut().map(Child::try_wait).transpose()?.flatten() {

@@ -13,7 +13,6 @@ use rq_terminal::{
     progress::WaitIndicator,
     terminal::warn,
 };
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::remote::{RETRY_INTERVAL, Remote};
 
@@ -43,8 +42,8 @@ pub(super) async fn plan_undo(
 /// Waits until the application has exited, or its lease has expired. Returns the state that a change must require, so
 /// that the kept state is complete.
 pub(super) async fn stop(context: &Context, remote: &Remote<'_>) -> Result<Description, Failure> {
-    // A dropped SSH session must not leave the application stopped. The handler outlives this listener.
-    drop(signal(SignalKind::hangup()));
+    // A dropped SSH session must not leave the application stopped.
+    rq_admin::signals::ignore_hangups();
     let mut indicator = WaitIndicator::begin(context.progress());
     while let DirectoryOutcome::Described(state) =
         remote.administer(AdminAction::Suspend(())).await?

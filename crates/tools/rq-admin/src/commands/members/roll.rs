@@ -27,7 +27,7 @@ use crate::{
     cli::{NodeState, Roll},
     cluster::{Cluster, ClusterRequests as _, Member},
     counted,
-    signals::unless_stopped,
+    signals::{ignore_hangups, unless_stopped},
 };
 
 /// How much longer a hold lasts than the drain and the restart may take.
@@ -75,6 +75,7 @@ pub(super) async fn run(
     if !context.agree_connected(&change, Some(&Danger::Moderate), &commands).await? {
         return Ok(());
     }
+    ignore_hangups();
     let baseline = match baseline {
         Some(baseline) => baseline,
         None => Baseline::of(&Box::pin(roll_findings::collect(client, &rated.cluster)).await),

@@ -93,6 +93,7 @@ pub async fn load(
             context.say(text.trim_end());
         }
     };
+    crate::signals::ignore_hangups();
     if let Some(creation) = &creation {
         send::create(&client, table).await?;
         say(format!("{creation}\n{}", preview::listed(&notes)));

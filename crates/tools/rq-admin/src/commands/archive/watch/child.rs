@@ -14,6 +14,8 @@ use rustix::process::{
 use signal_hook::iterator::{SignalsInfo, exfiltrator::WithRawSiginfo};
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 
+use crate::signals::ignore_hangups;
+
 /// The signals that are caught. All but the first are forwarded.
 const SIGNALS: [Signal; 8] = [
     Signal::CHILD,
@@ -48,6 +50,8 @@ impl Child {
     /// Starts the command, if there is one, without the environment variable `secret`.
     pub(super) fn start(command: &[OsString], secret: &str) -> Result<Option<Self>, Failure> {
         let Some((program, arguments)) = command.split_first() else { return Ok(None) };
+        // SIGHUP now belongs to the command, and must not cut short the archiving of its last changes.
+        ignore_hangups();
         let start = || {
             let signals = catch_signals()?;
             let child = Command::new(program).args(arguments).env_remove(secret).spawn()?;
