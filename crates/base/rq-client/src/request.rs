@@ -74,14 +74,21 @@ impl Request {
     /// Lets both the server and the client wait this long, if the request queues behind other writes.
     pub(crate) fn allow_waiting(&mut self, timeout: Duration) {
         let (path, query) = self.target.split_once('?').unwrap_or((&self.target, ""));
-        let queues = self.effect == Effect::Write
-            || path == rq_api::paths::SHRINK
-            || query.split('&').any(|pair| pair == "level=strong");
-        if !queues || query.split('&').any(|pair| pair.starts_with("timeout=")) {
+        let has = |start: &str| query.split('&').any(|pair| pair.starts_with(start));
+        let is_strong = has("level=strong");
+        if has("timeout=")
+            || !(is_strong || self.effect == Effect::Write || path == rq_api::paths::SHRINK)
+        {
             return;
         }
-        let separator = if self.target.contains('?') { '&' } else { '?' };
-        self.target = format!("{}{separator}timeout={}ms", self.target, timeout.as_millis());
+        let (separator, millis) =
+            (if self.target.contains('?') { '&' } else { '?' }, timeout.as_millis());
+        let mut target = format!("{}{separator}timeout={millis}ms", self.target);
+        // On the leader, this parameter limits the wait of a strong read.
+        if is_strong && !has("db_timeout=") {
+            target += &format!("&db_timeout={millis}ms");
+        }
+        self.target = target;
         self.patience = self.patience.max(Some(timeout));
     }
 

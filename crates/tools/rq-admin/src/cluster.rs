@@ -6,11 +6,16 @@ use futures_util::future::join_all;
 use rq_api::nodes::Contact;
 use rq_client::{Client, Host};
 pub use rq_health::{Cluster, Member, MemberStatus, Votes, applications};
-use rq_terminal::failure::{Exit, Failure};
-use tokio::time::timeout;
+use rq_terminal::{
+    failure::{Exit, Failure},
+    long_write,
+};
+use tokio::time::{Instant, sleep, timeout};
 
 /// How long a member may take to respond before it counts as unreachable.
 pub(crate) const MEMBER_TIMEOUT: Duration = Duration::from_secs(3);
+
+const LONG_WRITE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Lists the members and requests the status of each.
 ///
@@ -40,6 +45,35 @@ pub(crate) async fn list_current(client: &Client) -> Result<Cluster, Failure> {
         return Err(Failure::new(Exit::NotReady, message));
     }
     Ok(cluster)
+}
+
+/// Waits while a long write runs, before a change is sent. Returns whether there was such a write.
+///
+/// # Errors
+/// The write outlasts `time_limit`.
+pub(crate) async fn wait_for_long_write(
+    client: &Client,
+    time_limit: Option<Duration>,
+) -> Result<bool, Failure> {
+    let (began, mut has_waited) = (Instant::now(), false);
+    loop {
+        let reason = match long_write::find(client).await {
+            Ok(Some(write)) => long_write::describe(&write),
+            // A node that runs a long write may be slow to respond.
+            Err(error @ rq_client::Error::TimedOut { .. }) if has_waited => {
+                format!("a long write may be running: {error}")
+            }
+            _ => return Ok(has_waited),
+        };
+        if time_limit.is_some_and(|limit| began.elapsed() >= limit) {
+            return Err(Failure::new(
+                Exit::TimedOut,
+                format!("timed out before the next change was sent: {reason}"),
+            ));
+        }
+        has_waited = true;
+        sleep(LONG_WRITE_POLL_INTERVAL).await;
+    }
 }
 
 async fn is_host_removed(client: &Client) -> bool {

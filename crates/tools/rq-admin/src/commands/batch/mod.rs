@@ -32,6 +32,7 @@ use crate::{
     Context,
     backup::catalog,
     cli::Batch,
+    cluster::wait_for_long_write,
     commands::cron::{self, JobOutput},
     signals::{ignore_hangups, unless_stopped},
 };
@@ -97,6 +98,8 @@ async fn prepare(
     sql: &str,
     connection: &mut Connection,
 ) -> Result<Plan, Failure> {
+    // The reads of the plan cannot pass a long write, and have a timeout of their own.
+    Box::pin(wait_for_long_write(&connection.client, context.limits().total)).await?;
     let mut retries = Retries::new(Duration::ZERO, args.retries);
     let mut plan = loop {
         let failure = match Plan::make(connection, args, sql).await {

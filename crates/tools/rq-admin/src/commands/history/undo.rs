@@ -23,7 +23,7 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{advice::explain, text};
-use crate::{Context, cli::Undo};
+use crate::{Context, cli::Undo, cluster::wait_for_long_write};
 
 /// How long the leader may work on a request without sending anything.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -64,6 +64,8 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, UndoFai
     let directory =
         args.skip_conflicts.then(|| skipped_directory(args.skipped_dir.as_deref())).transpose()?;
     let client = context.without_default_timeout(&context.client()?);
+    // The leader plans only once it has applied all writes, and does not wait long for that.
+    Box::pin(wait_for_long_write(&client, context.global.timeout)).await?;
     let mut is_plan_shown = false;
     loop {
         let received = send(context, &client, &request).await?;

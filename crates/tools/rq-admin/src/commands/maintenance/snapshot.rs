@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
+    cluster::{Cluster, ClusterRequests as _, MemberRequests as _, wait_for_long_write},
 };
 
 /// Returns a client for the named node, or else for a host that is ready.
@@ -28,6 +28,7 @@ pub async fn create(context: &Context, node: Option<&str>) -> Result<(), Failure
     if !context.agree(&change, None, &[format!("POST {}", paths::SNAPSHOT)])? {
         return Ok(());
     }
+    Box::pin(wait_for_long_write(&client, context.limits().total)).await?;
     let is_new = client.snapshot().await?;
     let text = if is_new {
         "the database is durable, and the Raft log was truncated"

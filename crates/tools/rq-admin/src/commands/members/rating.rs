@@ -12,25 +12,23 @@ use rq_api::{
     paths,
 };
 use rq_client::{Client, Error, Request};
-use rq_terminal::{
-    failure::{Exit, Failure},
-    long_write,
-};
+use rq_terminal::failure::{Exit, Failure};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::leader;
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, Member, MemberRequests as _, survey_current},
+    cluster::{
+        Cluster, ClusterRequests as _, Member, MemberRequests as _, survey_current,
+        wait_for_long_write,
+    },
 };
 
 /// How long to wait for an election or for another change to finish before rating.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The pause before the cluster is surveyed again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a change waits for a long write, unless `--timeout` is given.
-const LONG_WRITE_TIMEOUT: Duration = Duration::from_secs(120);
 /// How often a change is rated before the command gives up.
 const ATTEMPTS_MAX: usize = 20;
 
@@ -145,10 +143,11 @@ impl RatedCluster {
         action: MemberAction,
     ) -> Result<Attempt, Failure> {
         self.require_leader()?;
-        // Forcing is a last resort, also for a write that can never finish.
+        // Behind a long write, the leader would give up after a few seconds, and yet make the change
+        // later. Forcing is a last resort, also for a write that can never finish.
         if self.membership.is_some()
             && action != MemberAction::ForceRemove
-            && wait_for_long_write(context, client).await?
+            && wait_for_long_write(client, context.limits().total).await?
         {
             return Ok(Attempt::Outdated("long writes keep running".to_owned()));
         }
@@ -194,23 +193,6 @@ impl RatedCluster {
         }
         Err(failure)
     }
-}
-
-/// Waits while a long write runs, and returns whether there was one. Behind that write, the leader
-/// would give up on a change after a few seconds, and yet make it later.
-async fn wait_for_long_write(context: &Context, client: &Client) -> Result<bool, Failure> {
-    let deadline = Instant::now() + context.timeout_or(None, LONG_WRITE_TIMEOUT);
-    let mut has_waited = false;
-    while let Ok(Some(write)) = long_write::find(client).await {
-        if Instant::now() >= deadline {
-            let message =
-                format!("timed out, and nothing was changed: {}", long_write::describe(&write));
-            return Err(Failure::new(Exit::TimedOut, message));
-        }
-        has_waited = true;
-        sleep(RETRY_INTERVAL).await;
-    }
-    Ok(has_waited)
 }
 
 /// Whether the list has the same members and voters as the leader's membership.

@@ -24,8 +24,9 @@ const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// `health`.
 pub async fn run(context: &Context, args: &cli::Health) -> Result<(), Failure> {
-    let client = context.client()?;
     let limit = if args.sync { context.timeout_or(None, SYNC_TIMEOUT) } else { MEMBER_TIMEOUT };
+    // A node sends nothing while it catches up.
+    let client = context.client()?.with_silence_limit(context.limits().silence.max(limit));
     let (noleader, sync, timeout) = (args.live, args.sync, limit.into());
     let params = Params { noleader, sync, timeout, ..Params::default() };
     let mut responses = if args.all {

@@ -44,7 +44,12 @@ use self::{
     table::Table,
 };
 use super::restore::replication::wait_for_replication;
-use crate::{Context, backup::spool, cli, counted, signals::stopped};
+use crate::{
+    Context,
+    backup::spool,
+    cli, counted,
+    signals::{ignore_hangups, stopped},
+};
 
 /// How many bytes are read to detect a file's format.
 const HEAD_BYTES: u64 = 64 << 10;
@@ -93,7 +98,7 @@ pub async fn load(
             context.say(text.trim_end());
         }
     };
-    crate::signals::ignore_hangups();
+    ignore_hangups();
     if let Some(creation) = &creation {
         send::create(&client, table).await?;
         say(format!("{creation}\n{}", preview::listed(&notes)));

@@ -22,6 +22,7 @@ use tokio::time::sleep;
 use crate::{
     Context,
     cli::Shrink,
+    cluster::wait_for_long_write,
     commands::paced::{
         connection::{Connection, unexpected_response},
         pace::{
@@ -126,6 +127,10 @@ impl<'a> Job<'a> {
                     self.record(response)?
                 }
                 Err(failure) => {
+                    let time_limit = self.context.limits().total;
+                    if Box::pin(wait_for_long_write(&self.connection.client, time_limit)).await? {
+                        continue;
+                    }
                     let delay = retries.delay_after(&failure).ok_or_else(|| failure.clone())?;
                     self.notify(format!("retrying after: {}", failure.message));
                     self.connection.fail_over();

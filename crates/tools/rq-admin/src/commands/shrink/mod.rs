@@ -16,6 +16,7 @@ use crate::{
     Context,
     backup::catalog,
     cli::Shrink,
+    cluster::wait_for_long_write,
     commands::{
         cron::{self, JobOutput},
         paced::{connection::Connection, pace::Retries},
@@ -78,6 +79,7 @@ async fn plan(
     args: &Shrink,
     connection: &mut Connection,
 ) -> Result<ShrinkResponse, Failure> {
+    Box::pin(wait_for_long_write(&connection.client, context.limits().total)).await?;
     let mut request = ShrinkRequest::default();
     request.dry_run = true;
     let mut retries = Retries::new(Duration::ZERO, args.retries);

@@ -25,7 +25,7 @@ use crate::{
     Context,
     backup::catalog,
     cli::ArchiveUrl,
-    cluster::{Cluster, MemberStatus},
+    cluster::{Cluster, MemberStatus, wait_for_long_write},
     commands::{
         archive::{
             compare::hold_point,
@@ -217,6 +217,13 @@ impl UndoPlan {
         client: &Client,
         undo_tables: Option<&[&str]>,
     ) -> Result<KeptData, KeepError> {
+        if self.can_hold {
+            // The request for the hold would be silent until that write ends, as if the node were down.
+            let waiting = wait_for_long_write(client, context.global.timeout);
+            unless_stopped(Box::pin(waiting), "nothing was changed")
+                .await
+                .map_err(KeepError::NotHeld)?;
+        }
         let hold = self.can_hold.then(|| WriteHold::new(client));
         let mut kept = KeptData { saved: None, mark: None, hold };
         let keeping = Box::pin(async {
