@@ -223,13 +223,25 @@ impl Reads {
                     return Err(self.replication.consensus.not_leader(&self.base.identity));
                 }
                 let wait = read.timeout.unwrap_or(ROUND_TIMEOUT);
-                served.index = Some(wait_for_round(read, wait, self.barriers.join()).await?);
+                served.index = Some(wait_for_round(read, wait, self.pass_barrier(wait)).await?);
             }
         }
         if let Some(index) = read.min_index {
             self.state.progress.wait_applied(index, read.linearizable_timeout).await?;
         }
         Ok(ReadLocation::Here(served))
+    }
+
+    /// Joins a round of strong reads. Behind a long write a round times out, so a read that may
+    /// `wait` for longer joins the next one.
+    async fn pass_barrier(&self, wait: Duration) -> Result<u64, Error> {
+        loop {
+            match self.barriers.join().await {
+                Err(Error::DeadlineExceeded | Error::WaitTimeout { .. })
+                    if wait > ROUND_TIMEOUT => {}
+                result => return result,
+            }
+        }
     }
 
     /// Waits until a new leader has applied everything its predecessor acknowledged.
