@@ -394,7 +394,12 @@ async fn settle(
                     );
                     return Err(Failure::new(Exit::Refused, message));
                 }
-                Some(leader) if leader.node.id == name => "it is still the leader".to_owned(),
+                Some(leader) if leader.node.id == name => {
+                    match leader.state.as_ref().ok().and_then(rq_health::MemberStatus::refusal) {
+                        Some(reason) => format!("it is still the leader, and {reason}"),
+                        None => "it is still the leader".to_owned(),
+                    }
+                }
                 Some(leader) => match missing_quorum(&cluster, name) {
                     None => return Ok((cluster.clone(), leader.node.id.clone())),
                     Some(reason) => reason,

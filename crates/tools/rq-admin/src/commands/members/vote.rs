@@ -117,10 +117,14 @@ async fn set(
         return Ok(outdated);
     }
     let state = if votes { NodeState::Voter } else { NodeState::Replica };
-    wait(context, client, name, &[state], CHANGE_TIMEOUT).await.map_err(|failure| {
-        let message = format!("the change was made, but is not visible yet: {}", failure.message);
-        Failure::new(Exit::OutcomeUnknown, message)
-    })?;
+    // A member that is down cannot confirm its demotion, and need not.
+    if votes || rated.cluster.member(name)?.is_reachable() {
+        wait(context, client, name, &[state], CHANGE_TIMEOUT).await.map_err(|failure| {
+            let message =
+                format!("the change was made, but is not visible yet: {}", failure.message);
+            Failure::new(Exit::OutcomeUnknown, message)
+        })?;
+    }
     let (text, back) =
         if votes { ("is now a voter", "demote") } else { ("is now a read replica", "promote") };
     let (text, undo) = (format!("node {name} {text}"), context.command(&["node", back, name]));
