@@ -2584,11 +2584,13 @@ module completions {
 
   # Run a large UPDATE or DELETE in batches, so that other writes continue
   export extern "rqctl batch" [
+    --file(-f): path          # Read the statement from this file, or from standard input for -
     --for: string             # Stop after this time, and print the command that continues
     --resume: string          # Continue a job from the position that its last run printed
     --repeatable              # Declare that updating a row twice does no harm, so that a batch with an unknown outcome is repeated
+    --as-it-runs              # Accept that each batch evaluates the condition on the data of its moment, which earlier batches may have changed
     --fk                      # Enforce foreign keys and run their actions, even if the nodes run without -fk
-    --batch-time: string      # How long each batch should take, and so delay other writes [default: 50ms]
+    --batch-time: string      # How long the node should run each batch, and so delay other writes [default: 50ms]
     --max-rows: string        # Maximum number of rows in a batch [default: 20000]
     --pause: string           # Time between two batches [default: half the time of the last batch]
     --max-lag: string         # Wait while the replication lag of a running member exceeds this [default: 1s]
@@ -2624,7 +2626,64 @@ module completions {
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
-    sql: string               # One UPDATE or DELETE statement
+    sql?: string              # One UPDATE or DELETE statement
+  ]
+
+  def "nu-complete rqctl shrink tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl shrink output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl shrink progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl shrink log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Return the free pages of the database to the file system, while other writes continue
+  export extern "rqctl shrink" [
+    --for: string             # Stop after this time. The next run scans again, and has less to move
+    --batch-time: string      # How long each step should take, and so delay other writes [default: 50ms]
+    --max-pages: string       # Maximum number of pages that a step moves [default: 1024]
+    --pause: string           # Time between two steps [default: half the time of the last step]
+    --max-lag: string         # Wait while the replication lag of a running member exceeds this [default: 1s]
+    --retries: string         # Retry transient failures this many times, after 1 s, 2 s, 4 s and so on, up to 5 minutes. A job that has begun first waits a minute for a failover
+    --lock: path              # Lock file, created if missing; exits with code 10 if another run holds it
+    --lock-wait: string       # Wait this long for the lock, like flock -w
+    --metrics: path           # Write the result to this file as Prometheus metrics
+    --jitter: string          # First sleep for a random time up to this, so that machines with the same crontab do not start together
+    --on-success: string      # Shell command to run after a success; exits with code 3 if it fails
+    --on-failure: string      # Shell command to run after a failure, with the reason in `RQ_ERROR` and `RQ_EXIT_CODE`
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl shrink tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl shrink output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl shrink progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl shrink log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
   ]
 
   def "nu-complete rqctl shrink tls" [] {
