@@ -131,6 +131,13 @@ fn play(
 ) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
     let seen = read(&mut stream)?;
+    // A slow command checks for a long write, so whether this request comes depends on the timing.
+    if seen.line == "GET /db/running" {
+        stream.get_mut().write_all(
+            b"HTTP/1.1 404 Not Found\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
+        )?;
+        return stream.get_mut().flush();
+    }
     log.lock().unwrap().push(seen.clone());
     for step in script(&seen) {
         match step {
