@@ -60,6 +60,21 @@ fn every_format_exceeds_the_limits_on_any_node_and_at_any_level() {
 }
 
 #[test]
+fn a_follower_streams_an_export_before_the_query_has_ended() {
+    let leader = Node::start();
+    let joining = ["-node-id", "replica", "-raft-non-voter", "-join", leader.raft_addr()];
+    let replica = Node::builder().flags(joining).start();
+    let endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) \
+                   SELECT hex(zeroblob(500)) FROM n WHERE i < 3000";
+    let mut shell = start_export(&replica, endless);
+    shell.stdout.as_mut().unwrap().read_exact(&mut vec![0; 500_000]).unwrap();
+    assert!(!leader.get("/db/running").text().contains("RECURSIVE"));
+    shell.kill().unwrap();
+    shell.wait().unwrap();
+    wait_until_no_query_runs(&replica);
+}
+
+#[test]
 fn a_slow_pipe_exhausts_neither_the_memory_nor_the_timeout() {
     let node = Node::builder().flags(SMALL_LIMITS).flags(["-limit-query-time=3s"]).start();
     let mut shell = start_export(&node, &lines(6000, 10_000));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::Method;
 use rq_api::{headers, params::Level as AskedLevel};
-use rq_node::{Error, Level, Node, Request, RequestKind};
+use rq_node::{AcceptedRequest, Error, Level, Node, Request, RequestKind, Route};
 use rq_sql::Statement;
 
 use crate::{
@@ -16,6 +16,9 @@ use crate::{
     },
     server::{error, respond::Reply, service::HttpCall},
 };
+
+/// How long an export waits for a lagging follower before it goes to the leader.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs the statements of the body, or the one in the query string.
 pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
@@ -67,13 +70,16 @@ pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
 
 /// Runs a query whose results may have any size.
 ///
-/// Most such results are small, so the query begins like any other. Only a read on a thread of
-/// this node can wait for its client. If the results come from the leader or from a short read,
-/// and do not fit, the query therefore runs again.
+/// Only a read on a thread of this node can wait for its client, so a follower runs the query
+/// itself if it can. If the results come from the leader or from a short read, and do not fit, the
+/// query runs again.
 async fn export(call: &HttpCall<'_>, node: &Node, mut query: Request) -> Result<Reply, Error> {
     let (kind, route) = (query.kind, call.route());
     let mut results = results::encoder(call, kind);
-    let accepted = node.run(query.clone(), &route).await?;
+    let accepted = match accept_on_follower(node, &mut query, &route).await? {
+        Some(accepted) => accepted,
+        None => node.run(query.clone(), &route).await?,
+    };
     let mut served = accepted.served.clone();
     let mut read = accepted.write_results(&mut results).await?;
     if results.is_too_large() {
@@ -92,6 +98,36 @@ async fn export(call: &HttpCall<'_>, node: &Node, mut query: Request) -> Result<
         Some(read) => long_read::reply(call, read, results, summary, Export::admit(call)).await,
         None => results::reply(call, results, summary),
     })
+}
+
+/// Accepts a query that would go to the leader as a linearizable read of this node, and changes
+/// `query` to that read. Returns `None` if the query would not be forwarded, or if this node does
+/// not catch up soon.
+async fn accept_on_follower<'a>(
+    node: &'a Node,
+    query: &mut Request,
+    route: &Route,
+) -> Result<Option<AcceptedRequest<'a>>, Error> {
+    if node.is_leader() || matches!(query.level, Level::None | Level::Linearizable) {
+        return Ok(None);
+    }
+    let mut local = Request { level: Level::Linearizable, ..query.clone() };
+    if query.level != Level::Weak {
+        // A read at the query's own level finds an index that keeps the guarantee of that level.
+        let probe = Request {
+            timeout: query.timeout,
+            ..Request::query(vec![Statement::new("SELECT 1")], query.level)
+        };
+        let served = node.run(probe, route).await?.served;
+        if served.served_by.is_none() {
+            return Ok(None);
+        }
+        local.min_index = local.min_index.max(served.index);
+    }
+    let attempt = Request { linearizable_timeout: CATCH_UP_TIMEOUT, ..local.clone() };
+    let Ok(accepted) = node.run(attempt, route).await else { return Ok(None) };
+    *query = local;
+    Ok(Some(accepted))
 }
 
 async fn receive(call: &mut HttpCall<'_>, kind: RequestKind) -> Result<Vec<Statement>, Reply> {
