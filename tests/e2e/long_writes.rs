@@ -171,6 +171,24 @@ fn ctrl_c_cancels_the_shells_own_write_and_no_other() {
 }
 
 #[test]
+fn ctrl_c_cancels_a_loaded_script_and_reports_the_outcome() {
+    let (node, desk) = (Node::builder().flags(NO_STEP_LIMIT).start(), Desk::new());
+    node.execute(TABLES);
+    let script = desk.name("script.sql");
+    fs::write(&script, format!("INSERT INTO small VALUES (1);\n{ENDLESS};")).unwrap();
+    let load = format!(".load {script}");
+    let arguments =
+        ["--host", node.http_addr(), "--keep-going", "-c", &load, "-c", "DROP TABLE small"];
+    let mut shell = Process::start(binaries::rqsh(), &arguments);
+    running_write(&node);
+    shell.signal(Signal::INT);
+    assert_eq!(shell.wait(Duration::from_secs(60)).code(), Some(130));
+    wait_until("the outcome is printed", || shell.stderr().concat().contains("not done"));
+    node.execute(r#"["INSERT INTO small VALUES (2)"]"#);
+    assert_eq!(node.value("SELECT group_concat(x) FROM small"), "2");
+}
+
+#[test]
 fn no_statement_begins_after_ctrl_c_despite_keep_going() {
     let (node, desk) = (Node::builder().flags(NO_STEP_LIMIT).start(), Desk::new());
     node.execute(TABLES);

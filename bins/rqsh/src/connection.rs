@@ -23,6 +23,7 @@ use rq_api::{
 use rq_client::{Client, Effect, Response, Statement};
 use rq_sync::lock;
 use rq_terminal::{
+    cancel,
     failure::{Exit, Failure},
     long_write,
     terminal::say,
@@ -35,7 +36,7 @@ use tokio::{
 };
 
 use crate::{
-    cancel, diagnostic,
+    diagnostic,
     own_writes::OwnWrites,
     server::Server,
     termination::{Activity, Termination},

@@ -9,7 +9,6 @@
 //! The modules are declared from the bottom up: each uses only those in its own group or an earlier one.
 
 // Text processing, without state.
-mod cancel;
 mod catalog;
 mod diagnostic;
 mod exports;

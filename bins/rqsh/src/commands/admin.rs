@@ -27,7 +27,7 @@ pub(super) enum Effect {
     Reads,
     /// It sends a change, which may still take effect after Ctrl-C.
     Changes,
-    /// It writes rows in batches, handles Ctrl-C itself, and reports how far it got.
+    /// It writes rows or runs a script, handles Ctrl-C itself, and reports how far it got.
     Imports,
 }
 

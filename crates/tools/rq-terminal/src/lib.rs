@@ -3,7 +3,7 @@
 //! [`settings`] merges the connection settings from flags, the environment and the [`profile`]s, which may also set the
 //! read [`level`]. [`terminal`] prints messages and prompts, escaping control characters. [`report`] prints a command's
 //! result in the requested format, and [`results`] extracts rows from a response. [`progress`] shows the progress of a
-//! transfer, [`long_write`] explains a wait, and [`failure`] maps errors to exit codes.
+//! transfer, [`long_write`] explains a wait, [`cancel`] ends a write, and [`failure`] maps errors to exit codes.
 
 pub mod keyring;
 pub mod level;
@@ -15,6 +15,7 @@ mod toml_comments;
 mod directories;
 mod passwords;
 
+pub mod cancel;
 pub mod long_write;
 pub mod progress;
 pub mod report;

@@ -1,5 +1,6 @@
 //! Plans and runs restores, and keeps the data that a restore replaces.
 
+mod cancellation;
 mod conditions;
 mod dump;
 pub mod fetch;

@@ -19,6 +19,7 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{
+    cancellation::send_cancellable_script,
     conditions, dump, hint,
     identity::ClusterIdentity,
     objects::{count_objects, stores_directories},
@@ -38,8 +39,11 @@ use crate::{
     cli::{Boot, RestoreFrom},
     cluster::{Cluster, ClusterRequests as _},
     commands::{archive::tree_restore, rows},
-    signals::unless_stopped,
+    signals::{report_interruption, unless_stopped},
 };
+
+const UNCERTAIN_REPLACEMENT: &str =
+    "the database may still be replaced: wait, then check its contents";
 
 /// How a command replaces the database.
 #[derive(Clone, Copy, Default)]
@@ -101,7 +105,7 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
         .await
 }
 
-/// `load`.
+/// `load`. In the shell, this handles Ctrl-C itself.
 pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
     if rows::is_rows(path) {
         let message = format!(
@@ -111,29 +115,41 @@ pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
         );
         return Err(Failure::new(Exit::Usage, message));
     }
-    let (source, client) =
-        (BackupInput::open(context, &context.locate(path)).await?, context.client()?);
+    let path = context.locate(path);
+    let opening = Box::pin(BackupInput::open(context, &path));
+    let source = stoppable_in_shell(context, opening, "nothing was changed").await?;
+    let client = context.client()?;
     match source.kind {
         Kind::Sql => {
             let source = without_down_sections(context, source)?;
-            client.prefer_ready_host().await;
+            let choosing_host = async {
+                client.prefer_ready_host().await;
+                Ok(())
+            };
+            stoppable_in_shell(context, choosing_host, "nothing was changed").await?;
             let danger = context.production.clone().map(Danger::Severe);
             run_script(context, &client, source, danger.as_ref()).await?;
             context.print_undo_hint();
             Ok(())
         }
         Kind::Sqlite => {
-            let cluster = Cluster::survey(&client).await?;
-            replace(
-                context,
-                &client,
-                &cluster,
-                RestoreSource::Backup(source),
-                ReplaceOptions::default(),
-            )
-            .await
+            let replacing = Box::pin(async {
+                let cluster = Cluster::survey(&client).await?;
+                let source = RestoreSource::Backup(source);
+                replace(context, &client, &cluster, source, ReplaceOptions::default()).await
+            });
+            stoppable_in_shell(context, replacing, UNCERTAIN_REPLACEMENT).await
         }
     }
+}
+
+/// Ends `work` at a signal if the shell runs it, where signals do not terminate the process.
+async fn stoppable_in_shell<T>(
+    context: &Context,
+    work: impl Future<Output = Result<T, Failure>>,
+    rest: &str,
+) -> Result<T, Failure> {
+    if context.is_in_shell() { report_interruption(work, rest).await } else { work.await }
 }
 
 /// Replaces the database, and waits until all reachable nodes have it. A restore point is
@@ -266,8 +282,7 @@ async fn commit(
             sent.map(|()| true)
         }
     };
-    let rest = "the database may still be replaced: wait, then check its contents";
-    let is_replaced = unless_stopped(replacing, rest).await;
+    let is_replaced = unless_stopped(replacing, UNCERTAIN_REPLACEMENT).await;
     let undo = kept.conclude(context, is_replaced.clone().map(drop)).await?;
     match (is_replaced?, kind) {
         (false, _) => report_overtaken(context, &name, options),
@@ -355,7 +370,11 @@ async fn run_script(
     }
     let rest = "the cluster may still run the script: wait, and check the result before you retry";
     let is_dump = source.coverage != Coverage::Unknown;
-    let sent = unless_stopped(send_script(context, client, source, None), rest).await;
+    let sent = if context.is_in_shell() {
+        Box::pin(send_cancellable_script(context, client, source, rest)).await
+    } else {
+        unless_stopped(send_script(context, client, source, None), rest).await
+    };
     sent.map_err(|mut failure| {
         if is_dump && failure.message.contains("already exists") {
             failure.message.push_str("\nTo replace the current data with this dump, use rqctl restore run");
@@ -364,7 +383,8 @@ async fn run_script(
         }
         failure
     })?;
-    report_script(context, client, &name).await
+    let reporting = Box::pin(report_script(context, client, &name));
+    stoppable_in_shell(context, reporting, "the script was committed").await
 }
 
 pub(crate) async fn send_script(

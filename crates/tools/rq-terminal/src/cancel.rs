@@ -7,8 +7,9 @@ use std::{
 
 use rq_api::paths;
 use rq_client::{Client, Error, Method, Request, Upload};
-use rq_terminal::terminal::say;
 use tokio::time::sleep;
+
+use crate::terminal::say;
 
 /// The pause between two attempts while the write is not running yet.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -17,13 +18,13 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const NOTICE_ATTEMPT: u64 = 10;
 
 /// Returns a client that can cancel only the writes that it sends from now on.
-pub(crate) fn with_new_key(client: Client) -> Client {
+pub fn with_new_key(client: Client) -> Client {
     client.with_cancel_key(RandomState::new().hash_one(0_u8))
 }
 
 /// Cancels the client's write, or says why that is impossible. The response to the write itself
 /// reports the outcome.
-pub(crate) async fn own_write(client: &Client) {
+pub async fn own_write(client: &Client) {
     say("cancelling the write, and waiting for its outcome (Ctrl-C again stops waiting)");
     let path = format!("{}/own", paths::RUNNING_WRITES);
     for attempt in 1.. {
