@@ -35,6 +35,8 @@ const SCAN_PAGES: u32 = 512;
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 /// A member that does not respond in this time counts as not running.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(3);
+/// A stalled member is reported if its file exceeds the database by at least this much.
+const STALLED_EXCESS_BYTES_MIN: u64 = 1 << 20;
 /// After a step that has truncated this much, the members get [`TRUNCATION_WAIT`] to truncate their
 /// files. Otherwise one checkpoint would free gigabytes, and writes would wait for the file system.
 const LARGE_TRUNCATION_BYTES: u64 = 32 << 20;
@@ -133,6 +135,12 @@ impl Shrinks {
         if estimate.is_worthwhile {
             progress.set_phase(ShrinkPhase::Planned);
             progress.moved_bytes = estimate.moved;
+        } else {
+            // A member that could not apply the steps of an earlier job still has its large file.
+            let keeps_large_file = |report: &FileReport| {
+                report.is_stalled && report.file_bytes >= estimate.total + STALLED_EXCESS_BYTES_MIN
+            };
+            progress.stalled = names(&self.file_reports(false).await, keeps_large_file);
         }
         Ok(progress)
     }
@@ -298,7 +306,8 @@ impl Shrinks {
         let is_stalled = state.progress.apply_fault().is_some()
             || state.progress.is_unwritable()
             || state.progress.stop_reason().is_some();
-        FileReport { applied_index, is_truncated, is_stalled }
+        let file_bytes = state.engine.database_file_bytes();
+        FileReport { applied_index, is_truncated, is_stalled, file_bytes }
     }
 
     /// The size of the database and of its free pages.

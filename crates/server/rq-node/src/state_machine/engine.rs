@@ -237,6 +237,11 @@ impl Engine {
         self.is_pinned.load(Ordering::Relaxed)
     }
 
+    /// The size of the database file in bytes.
+    pub(crate) fn database_file_bytes(&self) -> u64 {
+        self.applier.replacer().options().path.metadata().map_or(0, |file| file.len())
+    }
+
     /// The size of the WAL file in bytes.
     pub(crate) fn wal_file_bytes(&self) -> u64 {
         self.wal.file_bytes()
@@ -288,7 +293,7 @@ impl Engine {
     /// Whether the database is noticeably smaller than its file, or than at the last call. In the second case a regular
     /// checkpoint may already have truncated the file, but not the WAL.
     fn has_shrunk(&self) -> bool {
-        let file = self.applier.replacer().options().path.metadata().map_or(0, |file| file.len());
+        let file = self.database_file_bytes();
         self.readers.size().is_ok_and(|size| {
             let before = self.checked_size.swap(size.total, Ordering::Relaxed);
             file.max(before) >= size.total + RECLAIM_BYTES_MIN
@@ -298,7 +303,7 @@ impl Engine {
     /// Returns whether the database file is no larger than the database. Otherwise requests the
     /// checkpoint that truncates the file, however little that returns.
     pub(crate) fn request_truncation(&self) -> bool {
-        let file = self.applier.replacer().options().path.metadata().map_or(0, |file| file.len());
+        let file = self.database_file_bytes();
         let is_truncated = self.readers.size().is_ok_and(|size| file <= size.total);
         self.is_truncation_requested.fetch_or(!is_truncated, Ordering::Relaxed);
         is_truncated

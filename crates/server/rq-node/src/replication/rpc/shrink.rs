@@ -95,4 +95,6 @@ pub(crate) struct FileReport {
     /// Whether a fault, such as a full disk, keeps the member from applying entries.
     #[prost(bool, tag = "3")]
     pub(crate) is_stalled: bool,
+    #[prost(uint64, tag = "4")]
+    pub(crate) file_bytes: u64,
 }
