@@ -105,6 +105,7 @@ impl<'a> Job<'a> {
         let mut signal = pin!(stopped());
         let mut retries = Retries::new(FAILOVER_TIMEOUT, self.args.retries);
         let (mut delay, mut last_result) = (Duration::ZERO, Ok(()));
+        let mut outage = None;
         while self.position.range.is_some() {
             let prepared = tokio::select! {
                 biased;
@@ -120,13 +121,19 @@ impl<'a> Job<'a> {
             };
             (delay, last_result) = (Duration::ZERO, Ok(()));
             match result {
-                Ok(()) => retries.reset(),
+                Ok(()) => {
+                    retries.reset();
+                    outage = None;
+                }
                 Err(error) if !self.in_doubt.is_empty() => return Err(error.failure),
                 Err(error) if error.is_too_large() && self.size.shrink() => {}
                 Err(error) if error.is_query_timeout() && self.shrink_window() => {}
                 Err(RequestError { failure, .. }) => {
                     delay = retries.delay_after(&failure).ok_or_else(|| failure.clone())?;
-                    self.notify(&progress, format!("retrying after: {}", failure.message));
+                    // Each host words the same outage differently, so only its kind is compared.
+                    if outage.replace(failure.exit) != Some(failure.exit) {
+                        self.notify(&progress, format!("retrying after: {}", failure.message));
+                    }
                     self.connection.fail_over();
                     last_result = Err(failure);
                 }

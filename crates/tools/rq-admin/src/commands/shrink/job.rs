@@ -132,7 +132,9 @@ impl<'a> Job<'a> {
                         continue;
                     }
                     let delay = retries.delay_after(&failure).ok_or_else(|| failure.clone())?;
-                    self.notify(format!("retrying after: {}", failure.message));
+                    if outage.as_ref().is_none_or(|earlier| earlier.exit != failure.exit) {
+                        self.notify(format!("retrying after: {}", failure.message));
+                    }
                     self.connection.fail_over();
                     *outage = Some(failure);
                     delay
