@@ -2,10 +2,9 @@
 //!
 //! Each round fills the table again, purges it, and shrinks it. `VACUUM` then runs on the same rows.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, thread, time::Duration};
 
-use rq_tests::{Node, Request, cluster::Cluster, wait_until};
-use serde_json::json;
+use rq_tests::{Node, cluster::Cluster};
 
 use super::{
     Bench, data,
@@ -39,7 +38,9 @@ struct Figures {
 /// Measures databases of 2 and 20 times `megabytes`.
 pub(super) fn measure(bench: &Bench, megabytes: u64) -> Result<(), Failure> {
     let mut cpu_by_size = Vec::new();
-    for size in [2 * megabytes, 20 * megabytes] {
+    // Each fifth of the table must be at least one statement.
+    let smaller = (2 * megabytes).max(5 * MEGABYTES_PER_STATEMENT);
+    for size in [smaller, 10 * smaller] {
         let Figures { shrinks, vacuums, shrink_cpu, vacuum_cpu, sizes } =
             measure_size(bench, size)?;
         output::line(&format!("\n{size} MB, after a purge of the oldest four fifths"));
@@ -66,7 +67,7 @@ fn measure_size(bench: &Bench, megabytes: u64) -> Result<Figures, Failure> {
     let (leader, follower) = (cluster.wait_leader(), cluster.a_follower());
     execute(cluster.node(leader), TABLES)?;
     execute(cluster.node(leader), "CREATE TABLE large (id INTEGER PRIMARY KEY, value)")?;
-    let mut table = Table { parts: (megabytes / MEGABYTES_PER_STATEMENT).max(5), first: 0, end: 0 };
+    let mut table = Table { parts: megabytes / MEGABYTES_PER_STATEMENT, first: 0, end: 0 };
     let mut figures = Figures::default();
     for round in 1..=bench.scale.rounds {
         output::note(&format!("shrink of {megabytes} MB, round {round} of {}", bench.scale.rounds));
@@ -78,8 +79,7 @@ fn measure_size(bench: &Bench, megabytes: u64) -> Result<Figures, Failure> {
         figures.shrink_cpu.push(cpu);
         figures.sizes[0].push(size_ratio(cluster.node(leader)));
 
-        let vacuum =
-            || execute(cluster.node(leader), "VACUUM").map(|()| wait_for_checkpoints(&cluster));
+        let vacuum = || execute(cluster.node(leader), "VACUUM");
         let (observation, cpu) = observe_cpu(&cluster, application(WRITE), vacuum)?;
         figures.vacuums.push(observation);
         figures.vacuum_cpu.push(cpu);
@@ -127,18 +127,18 @@ fn shrink(rqctl: &Path, leader: &Node) -> Result<(), Failure> {
     time(rqctl, &["shrink", "--yes", "--host", leader.http_addr()]).map(drop)
 }
 
-/// Waits until every node has applied a `VACUUM`, and has copied its WAL into the file.
+/// Waits until every node has applied all writes, and has copied a large WAL into the file. A node
+/// truncates its WAL to less than 100 MB only while it is idle.
 fn wait_for_checkpoints(cluster: &Cluster) {
-    for member in 0..cluster.size() {
-        let node = cluster.node(member);
-        let query = Request::post("/db/query?level=linearizable", json!([READ]).to_string());
-        let barrier = Request::post("/db/execute", json!([WRITE]).to_string());
-        wait_until("the node has checkpointed", || {
-            node.request(&barrier);
-            node.request(&query);
-            let status = node.get("/status").json();
-            status["store"]["sqlite3"]["wal_size"].as_u64().is_some_and(|bytes| bytes < 100_000_000)
-        });
+    let store = |member| cluster.node(member).get("/status").json()["store"].take();
+    let applied = |member| store(member)["fsm_index"].as_u64();
+    let newest = (0..cluster.size()).map(applied).max().flatten();
+    let has_finished = |member| {
+        let wal_bytes = store(member)["sqlite3"]["wal_size"].as_u64();
+        applied(member) >= newest && wal_bytes.is_some_and(|bytes| bytes < 100_000_000)
+    };
+    while !(0..cluster.size()).all(has_finished) {
+        thread::sleep(Duration::from_millis(100));
     }
 }
 
@@ -149,8 +149,10 @@ fn observe_cpu(
     work: impl FnOnce() -> Result<(), Failure>,
 ) -> Result<(Observation, f64), Failure> {
     let cpu = || (0..cluster.size()).map(|member| cpu_seconds(cluster.node(member))).sum::<f64>();
+    wait_for_checkpoints(cluster);
     let before = cpu();
     let observation = observe(application, work)?;
+    wait_for_checkpoints(cluster);
     Ok((observation, cpu() - before))
 }
 
