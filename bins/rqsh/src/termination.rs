@@ -26,6 +26,14 @@ pub(crate) struct Termination {
 /// Clears a flag when it is dropped.
 pub(crate) struct Activity<'a>(&'a AtomicBool);
 
+impl Activity<'_> {
+    /// Leaves the flag set.
+    #[expect(clippy::mem_forget, reason = "the guard owns nothing")]
+    pub(crate) fn keep_until_exit(self) {
+        std::mem::forget(self);
+    }
+}
+
 impl Drop for Activity<'_> {
     fn drop(&mut self) {
         self.0.store(false, Ordering::SeqCst);

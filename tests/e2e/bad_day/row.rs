@@ -37,7 +37,7 @@ impl Row {
             ("run", _) => value.clone_into(&mut self.run),
             ("done", _) => self.done = Some(value.to_owned()),
             ("exits", _) => {
-                self.exit_codes = value.split(' ').map(|code| code.parse().unwrap()).collect()
+                self.exit_codes = value.split(' ').map(|code| code.parse().unwrap()).collect();
             }
             ("fails", _) => self.fails_under = value.split(' ').map(Condition::from_name).collect(),
             _ => panic!("row {}: unknown field {field}: {value}", self.name),

@@ -109,7 +109,7 @@ pub(super) fn execute(
     };
     if let Err(Failure { exit: exit @ (Exit::HungUp | Exit::Terminated), .. }) = &result {
         // The shell exits after its report, which the same signal must not cut short.
-        std::mem::forget(activity);
+        activity.keep_until_exit();
         shell.scripts.exit_code = Some(*exit as u8);
     } else {
         drop(activity);

@@ -85,7 +85,7 @@ pub async fn hung_up() {
             return;
         }
     }
-    pending().await
+    pending::<()>().await;
 }
 
 /// Waits for a signal that stops the command, and returns the corresponding failure.
