@@ -2,15 +2,20 @@
 
 use std::{
     fs,
-    future::pending,
+    future::{pending, poll_fn},
     sync::{
-        LazyLock,
+        LazyLock, Mutex,
         atomic::{AtomicBool, Ordering},
     },
+    task::{self, Poll, Waker},
 };
 
+use rq_sync::lock;
 use rq_terminal::failure::{Exit, Failure};
-use tokio::signal::unix::{self, SignalKind};
+use tokio::{
+    runtime::Handle,
+    signal::unix::{self, SignalKind},
+};
 
 /// Whether SIGHUP would have terminated the process when this module was first used. It would not
 /// under `nohup`, or with a handler that gives it another meaning. Only Linux reports that.
@@ -26,6 +31,9 @@ static IS_HANGUP_FATAL: LazyLock<bool> = LazyLock::new(|| {
 
 /// Whether [`ignore_hangups`] was called.
 static IGNORES_HANGUPS: AtomicBool = AtomicBool::new(false);
+
+/// After [`defer`], receives the signals for which nothing waits.
+static DEFERRED: Mutex<Option<Listeners>> = Mutex::new(None);
 
 /// Runs `work` until it ends or a signal arrives. `rest` tells the user what an interruption leaves behind.
 ///
@@ -94,16 +102,70 @@ pub async fn stopped() -> Failure {
     Failure::new(exit, name)
 }
 
-async fn signal() -> (Exit, &'static str) {
-    let (Ok(mut interrupt), Ok(mut terminate)) =
-        (unix::signal(SignalKind::interrupt()), unix::signal(SignalKind::terminate()))
-    else {
-        // Without handlers, the signals keep their default action.
-        return pending().await;
+/// From now on, a signal that arrives between two waits stops the second one. Otherwise it would
+/// terminate the process before the first wait, without any cleanup, and would be lost after it.
+pub(crate) fn defer() {
+    // Listeners need a runtime.
+    if Handle::try_current().is_ok() {
+        let mut deferred = lock(&DEFERRED);
+        if deferred.is_none() {
+            *deferred = Listeners::new();
+        }
+    }
+}
+
+/// Undoes [`defer`], so that no signal reaches the next command of a shell.
+pub(crate) fn forget_deferred() {
+    *lock(&DEFERRED) = None;
+}
+
+async fn signal() -> Stop {
+    // Without handlers, the signals keep their default action.
+    let Some(mut listeners) = Listeners::new() else { return pending().await };
+    let earlier = lock(&DEFERRED).as_mut().and_then(Listeners::take_received);
+    let stop = match earlier {
+        Some(stop) => stop,
+        None => poll_fn(|context| listeners.poll(context)).await,
     };
-    tokio::select! {
-        _ = interrupt.recv() => (Exit::Interrupted, "interrupted"),
-        _ = terminate.recv() => (Exit::Terminated, "terminated"),
-        () = hung_up() => (Exit::HungUp, "the terminal has closed"),
+    // The deferred listeners have got the same signal, which must not stop a later wait too.
+    lock(&DEFERRED).as_mut().and_then(Listeners::take_received);
+    stop
+}
+
+/// The exit code for a signal, and its description.
+type Stop = (Exit, &'static str);
+
+/// Receives the signals that stop a command.
+struct Listeners(Vec<(unix::Signal, Stop)>);
+
+impl Listeners {
+    fn new() -> Option<Self> {
+        let mut kinds = vec![
+            (SignalKind::interrupt(), (Exit::Interrupted, "interrupted")),
+            (SignalKind::terminate(), (Exit::Terminated, "terminated")),
+        ];
+        if is_hangup_fatal() {
+            kinds.push((SignalKind::hangup(), (Exit::HungUp, "the terminal has closed")));
+        }
+        let listen = |(kind, stop)| Some((unix::signal(kind).ok()?, stop));
+        kinds.into_iter().map(listen).collect::<Option<_>>().map(Self)
+    }
+
+    fn poll(&mut self, context: &mut task::Context<'_>) -> Poll<Stop> {
+        for (listener, stop) in &mut self.0 {
+            let is_ignored = stop.0 == Exit::HungUp && IGNORES_HANGUPS.load(Ordering::Relaxed);
+            if !is_ignored && listener.poll_recv(context).is_ready() {
+                return Poll::Ready(*stop);
+            }
+        }
+        Poll::Pending
+    }
+
+    /// Removes and returns a signal that has already arrived.
+    fn take_received(&mut self) -> Option<Stop> {
+        match self.poll(&mut task::Context::from_waker(Waker::noop())) {
+            Poll::Ready(stop) => Some(stop),
+            Poll::Pending => None,
+        }
     }
 }

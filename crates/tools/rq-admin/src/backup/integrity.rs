@@ -24,7 +24,7 @@ use crate::{
         inspector::{Digest, Kind},
         leftovers::ScratchDirectory,
     },
-    signals::unless_stopped,
+    signals::{self, unless_stopped},
 };
 
 /// A database is written in chunks of this size.
@@ -89,8 +89,9 @@ pub(crate) async fn examine(
     }
 }
 
-/// Creates a temporary directory.
+/// Creates a temporary directory. Signals then no longer terminate the process before its removal.
 pub(crate) fn scratch() -> Result<ScratchDirectory, Failure> {
+    signals::defer();
     ScratchDirectory::create().map_err(|error| {
         Failure::new(Exit::Failed, format!("temporary directory (TMPDIR): {error}"))
     })
