@@ -55,6 +55,10 @@ mod archive;
 /// Nodes whose own files are damaged.
 mod damage;
 
+/// How much of a large database an operation reads.
+#[cfg(target_os = "linux")]
+mod read_volume;
+
 /// Replicas whose database has diverged.
 mod divergence;
 

@@ -43,6 +43,7 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
     {
         tracing::debug!(component = "archive", "cannot write {}: {error}", path.display());
     }
+    node.keep_page_checksums();
     let source = ArchiveSource { node: node.clone(), runtime: Handle::current() };
     let service =
         Arc::new(Service::start(archive, Arc::new(source), config.archive.settings.clone()));
@@ -181,6 +182,12 @@ impl Database for ArchiveSource {
     fn track(&self, gently: bool) -> Result<Moments, Error> {
         let mut moments = self.node.track_pages(gently);
         Ok(Box::new(move || Ok(moments()?)))
+    }
+
+    fn resume_tracking(&self) -> Option<Moments> {
+        let mut moments = self.node.resume_page_tracking()?;
+        let moments: Moments = Box::new(move || Ok(moments()?));
+        Some(moments)
     }
 
     fn admit_copy(&self, bytes: u64) -> Result<(), Error> {

@@ -94,6 +94,11 @@ pub trait Database: Send + Sync + 'static {
     fn advance(&self);
     /// Starts tracking changed pages. The first snapshot reads all pages, throttled if `gently`.
     fn track(&self, gently: bool) -> Result<Moments, Error>;
+    /// Like [`Self::track`], but starts with page checksums that this process already has, so that
+    /// the first snapshot reads only recently written pages. `None` if there are no such checksums.
+    fn resume_tracking(&self) -> Option<Moments> {
+        None
+    }
     /// Whether the disk has this much free space.
     fn has_space_for(&self, bytes: u64) -> bool;
     /// The space that must remain free after a temporary file of this size, if that is known.

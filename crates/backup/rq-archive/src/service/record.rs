@@ -16,7 +16,7 @@ use rq_sqlite::{PageSet, Sums, TrackedSnapshot};
 use rq_sync::lock;
 
 use super::{
-    BACKOFF, Leadership, POLL_INTERVAL, ServiceState,
+    BACKOFF, Leadership, Moments, POLL_INTERVAL, ServiceState,
     claim::{Claim, ClaimAttempt, NewestPoint, claim},
     damage, is_older,
     spool::{FilePlan, SpooledFile},
@@ -37,6 +37,8 @@ const SUMS_AFTER_BYTES: u64 = 64 << 20;
 /// Records whenever this process is the leader, until the service is stopped.
 pub(super) fn run(shared: &Arc<ServiceState>) {
     let (mut pause, mut claimed_before) = (Duration::ZERO, false);
+    // The Raft term in which this process has claimed the archive last.
+    let mut claimed_term = None;
     // Followers check too, so that a failover need not wait for it.
     let mut is_checked =
         shared.check_store().inspect_err(|error| shared.report_writing(Some(error))).is_ok();
@@ -57,7 +59,13 @@ pub(super) fn run(shared: &Arc<ServiceState>) {
         let ended = checked.and_then(|()| claim(shared, &leadership, attempt)).and_then(|claim| {
             claimed_before = true;
             let may_shrink = claim.was_released || leadership.term.is_some();
-            RecorderThreads::start(shared, claim).run(&leadership, may_shrink)
+            let is_new_term = claimed_term != leadership.term;
+            claimed_term = leadership.term;
+            // A second claim in a term follows a failure, and a claim without checksums leads to
+            // a snapshot. In both cases, only the present content of the file can be relied on.
+            let may_resume = is_new_term && !claim.tip.sums.pages.is_empty();
+            let resumed = if may_resume { shared.database.resume_tracking() } else { None };
+            RecorderThreads::start(shared, claim).run(&leadership, resumed, may_shrink)
         });
         pause = (pause * 2).clamp(BACKOFF.0, BACKOFF.1);
         // Being fenced is expected on a node that has lost leadership.
@@ -136,11 +144,20 @@ impl RecorderThreads {
         Self { recorder, chain, shortcut: None }
     }
 
-    /// Records until the leadership ends, or the archive must be claimed again.
-    fn run(mut self, leadership: &Leadership, may_shrink: bool) -> Result<(), Error> {
+    /// Records until the leadership ends, or the archive must be claimed again. Without `resumed`,
+    /// the first restore point reads the whole database.
+    fn run(
+        mut self,
+        leadership: &Leadership,
+        resumed: Option<Moments>,
+        may_shrink: bool,
+    ) -> Result<(), Error> {
         let shared = Arc::clone(&self.recorder.shared);
         let ServiceState { database, settings, needs_snapshot, is_taken, .. } = &*shared;
-        let mut moments = database.track(false)?;
+        let mut moments = match resumed {
+            Some(moments) => moments,
+            None => database.track(false)?,
+        };
         let mut last: Option<Instant> = None;
         while database.leadership().as_ref() == Some(leadership)
             && !needs_snapshot.load(Ordering::Relaxed)

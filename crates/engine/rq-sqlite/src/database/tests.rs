@@ -1,10 +1,12 @@
 //! Tests for opening a database: creation, refused files, and a damaged state table.
 
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 
 use super::*;
 use crate::{
     entry::{Budget, Entry, EntryId, EntryRequest, Maintenance, Mode, Operation, Settings},
+    file::sums::Sums,
+    pages::tracker::Tracker,
     rules::NEWEST_RULES,
     testing::{BareDatabase, options_in},
 };
@@ -70,6 +72,49 @@ fn apply(writer: &mut Writer, id: EntryId, rules: u32, operation: Operation<'_>)
 
 fn id(term: u64, index: u64) -> EntryId {
     EntryId { term, index }
+}
+
+/// The checksums of the pages at the entry that the writer has applied last.
+fn current_sums(tracker: &mut Tracker, writer: &Writer) -> Sums {
+    tracker.prepare(false).unwrap();
+    tracker.cut(writer).unwrap();
+    Sums::clone(&tracker.finish().unwrap().sums)
+}
+
+#[test]
+fn a_fork_of_a_tracker_reads_the_written_pages_and_no_others() {
+    let directory = tempfile::tempdir().unwrap();
+    let options = options_in(&directory);
+    let mut database = Database::open(&options, WriterOptions::default()).unwrap();
+    let writer = &mut database.writer;
+    for (index, table) in (1..).zip(["idle", "early", "late"]) {
+        create(writer, id(1, index), NEWEST_RULES, table);
+    }
+    let insert = |writer: &mut Writer, index: u64, table: &str| {
+        let statements = vec![rq_sql::Statement::new(format!("INSERT INTO {table} VALUES (1)"))];
+        let requests = [EntryRequest { mode: Mode::Execute, transaction: false, statements }];
+        apply(writer, id(1, index), NEWEST_RULES, Operation::Batch(&requests));
+    };
+    let mut original = Tracker::new(&database.readers);
+    current_sums(&mut original, writer);
+    insert(writer, 4, "early");
+    let mut fork = original.fork();
+    drop(original);
+    insert(writer, 5, "late");
+    let expected = current_sums(&mut Tracker::new(&database.readers), writer);
+
+    // Damage every copy of an empty table's page in the WAL, without a commit.
+    let wal_path = directory.path().join("db.sqlite-wal");
+    let wal = fs::File::options().write(true).open(&wal_path).unwrap();
+    let content = fs::read(&wal_path).unwrap();
+    let empty_leaf = [0x0d, 0, 0, 0, 0, 0x10, 0, 0];
+    for (offset, bytes) in (0_u64..).zip(content.windows(empty_leaf.len())) {
+        if bytes == empty_leaf {
+            wal.write_all_at(&[0xff], offset + 2000).unwrap();
+        }
+    }
+    assert_ne!(current_sums(&mut Tracker::new(&database.readers), writer), expected);
+    assert_eq!(current_sums(&mut fork, writer), expected);
 }
 
 /// The objects that stock SQLite sees in the file.

@@ -77,7 +77,16 @@ impl Listeners {
 
     /// Collects written pages until the returned value is dropped. Initially all pages count as written.
     pub(crate) fn listen(&self) -> Arc<Mutex<WrittenPages>> {
-        let written = Arc::new(Mutex::new(WrittenPages { all: true, ..WrittenPages::default() }));
+        self.subscribe(WrittenPages { all: true, ..WrittenPages::default() })
+    }
+
+    /// Like [`Self::listen`], but initially no page counts as written.
+    pub(crate) fn listen_from_now(&self) -> Arc<Mutex<WrittenPages>> {
+        self.subscribe(WrittenPages::default())
+    }
+
+    fn subscribe(&self, initial: WrittenPages) -> Arc<Mutex<WrittenPages>> {
+        let written = Arc::new(Mutex::new(initial));
         let mut state = lock(&self.0);
         state.listeners.retain(|listener| listener.strong_count() > 0);
         state.listeners.push(Arc::downgrade(&written));

@@ -89,6 +89,28 @@ impl Tracker {
         }
     }
 
+    /// Returns an independent tracker that starts with the checksums of this one. The fork reads
+    /// only the pages that were written since those checksums were computed.
+    pub fn fork(&self) -> Self {
+        // Listen first, so that a concurrent commit is in at least one of the two sets.
+        let written = self.readers.listeners().listen_from_now();
+        let mut stale = self.stale.clone();
+        stale.add(&lock(&self.written));
+        Self {
+            readers: self.readers.clone(),
+            written,
+            stale,
+            sums: Arc::clone(&self.sums),
+            was_scanned: true,
+            version: self.version,
+            last_scrub_page: 0,
+            scrub: 0..0,
+            had_state_table: self.had_state_table,
+            reader: None,
+            snapshot: None,
+        }
+    }
+
     /// Reads the changed pages ahead of a cut. If `gently` is set, sleeps for as long as the reading takes.
     ///
     /// # Errors

@@ -34,6 +34,7 @@ use crate::{
         history::History,
         parking::Parking,
         progress::Progress,
+        spare_tracker::SpareTracker,
     },
 };
 
@@ -70,6 +71,7 @@ pub(crate) struct Engine {
     history: Arc<History>,
     pub(crate) readers: Readers,
     pub(crate) wal: WalSize,
+    pub(crate) spare_tracker: SpareTracker,
     /// The entry that the database had applied when this process opened it; `None` if another
     /// program may have written to the file before.
     pub(crate) opened_at: Option<u64>,
@@ -137,6 +139,7 @@ impl Engine {
             .map_err(|error| OpenError::Thread(error.to_string()))?;
         Ok(Arc::new(Self {
             wal,
+            spare_tracker: SpareTracker::default(),
             opened_at: opened.state.applied.filter(|_| opened.is_as_left).map(|id| id.index),
             last_change_at_opening: OnceLock::new(),
             checkpoint_warned_at: Mutex::default(),

@@ -10,6 +10,7 @@ pub(crate) mod history;
 pub(crate) mod parking;
 pub(crate) mod progress;
 pub(crate) mod space;
+pub(crate) mod spare_tracker;
 
 use std::sync::Arc;
 

@@ -46,7 +46,29 @@ impl Node {
         &self,
         gently: bool,
     ) -> impl FnMut() -> Result<TrackedSnapshot, PageReadError> + use<> {
-        let (node, mut cached_tracker) = (self.clone(), None);
+        self.track_pages_with(None, gently)
+    }
+
+    /// Makes the consistency checks keep their page checksums for [`Node::resume_page_tracking`].
+    pub fn keep_page_checksums(&self) {
+        self.inner().state.engine.spare_tracker.enable();
+    }
+
+    /// Like [`Node::track_pages`], but starts with the checksums of the consistency checks, and so
+    /// reads only recently written pages. Returns `None` if no check has read the database yet.
+    pub fn resume_page_tracking(
+        &self,
+    ) -> Option<impl FnMut() -> Result<TrackedSnapshot, PageReadError> + use<>> {
+        let tracker = self.inner().state.engine.spare_tracker.fork()?;
+        Some(self.track_pages_with(Some(tracker), false))
+    }
+
+    fn track_pages_with(
+        &self,
+        mut cached_tracker: Option<Tracker>,
+        gently: bool,
+    ) -> impl FnMut() -> Result<TrackedSnapshot, PageReadError> + use<> {
+        let node = self.clone();
         move || {
             let applier = &node.inner().state.engine.applier;
             let mut tracker = cached_tracker.take().unwrap_or_else(|| {

@@ -109,8 +109,10 @@ async fn next_check(
     interval: Duration,
     is_alone: bool,
 ) -> Option<(Tracker, Option<(u64, u64)>)> {
+    let shared_engine = Arc::clone(&engine);
     let prepare = move || {
         tracker.prepare(true).ok()?;
+        shared_engine.spare_tracker.update(&tracker);
         tracker.schedule_scrub();
         Some(tracker)
     };
