@@ -15,7 +15,7 @@ pub(super) struct RangeComparison {
 }
 
 /// Compares the pages from `first` on with the given checksums. Pages that the local database has and the staging file
-/// lacks are copied. In a held round, equal pages are marked as seen.
+/// lacks are copied.
 ///
 /// # Errors
 /// Reading or writing the staging file failed.
@@ -24,7 +24,6 @@ pub(super) fn compare(
     own: &Readers,
     first: u32,
     checksums: &[u128],
-    in_transaction: bool,
 ) -> io::Result<RangeComparison> {
     let count = u32::try_from(checksums.len()).unwrap_or(u32::MAX);
     let staged = staging.checksums_of(first, count)?;
@@ -39,20 +38,15 @@ pub(super) fn compare(
         base.copy(staging, first, checksums, &mut equal)?;
     }
     let mut bitmap = vec![0_u8; checksums.len().div_ceil(8)];
-    let (mut numbers, mut sums) = (Vec::new(), Vec::new());
-    for ((number, is_equal), checksum) in (first..).zip(&equal).zip(checksums) {
-        if *is_equal {
-            numbers.push(number);
-            sums.push(*checksum);
+    let mut matching_pages = 0;
+    for (at, is_equal) in equal.into_iter().enumerate() {
+        if is_equal {
+            matching_pages += 1;
         } else {
-            let at = usize::try_from(number - first).expect("32 bits fit");
             bitmap[at / 8] |= 1 << (at % 8);
         }
     }
-    if in_transaction {
-        staging.record_checksums(&numbers, &sums)?;
-    }
-    Ok(RangeComparison { bitmap, matching_pages: numbers.len() as u64 })
+    Ok(RangeComparison { bitmap, matching_pages })
 }
 
 /// Number of pages of the local database that are worth comparing.
@@ -88,16 +82,23 @@ impl LocalSnapshot {
             .filter(|(number, is_equal)| !**is_equal && *number <= last)
             .map(|(number, _)| number)
             .collect();
-        let mut written = Ok(());
-        let read = self.reader.read(wanted, |number, page| {
-            let at = usize::try_from(number - first).expect("32 bits fit");
-            if written.is_ok() && checksum_of_page(number, page) == checksums[at] {
-                written = staging.write(&[number], page);
-                equal[at] = written.is_ok();
+        for chunk in wanted.chunks(staging.chunk_pages()) {
+            let (mut numbers, mut data, mut sums) = (Vec::new(), Vec::new(), Vec::new());
+            let read = self.reader.read(chunk.iter().copied(), |number, page| {
+                let at = usize::try_from(number - first).expect("32 bits fit");
+                if checksum_of_page(number, page) == checksums[at] {
+                    numbers.push(number);
+                    data.extend_from_slice(page);
+                    sums.push(checksums[at]);
+                    equal[at] = true;
+                }
+            });
+            staging.write(&numbers, &data, &sums)?;
+            if read.is_err() {
+                // Pages that could not be read are sent instead.
+                break;
             }
-        });
-        // Pages that could not be read are sent instead.
-        drop(read);
-        written
+        }
+        Ok(())
     }
 }

@@ -10,7 +10,7 @@
 //!    being sent.
 //! 3. A *held* round runs under one read transaction, at one applied index. If the WAL grows too much meanwhile, it
 //!    continues as an ordinary round. The first round is held while that is cheap: a database that is not written to
-//!    during the transfer needs no second round, which would read everything again on both sides. Later rounds are held
+//!    during the transfer needs no second round, in which the sender would read everything again. Later rounds are held
 //!    once few pages differ.
 //! 4. The sender finishes with the checksum of all pages. The receiver compares it with that of its file, syncs,
 //!    inspects it through SQLite and hands it to [`Installer::install`].
@@ -20,7 +20,8 @@
 //!
 //! # Invariants
 //! - Memory on both sides is constant: a few ranges of checksums and a few chunks of pages.
-//! - Only a file's pages are trusted: checksums are always computed from what was read from it.
+//! - The receiver computes its own checksums, from the pages that it stores. It reads the pages of an earlier transfer
+//!   from its file.
 //! - The receiver's database is untouched until the install, and its staging file has no other reader.
 //! - Free pages are sent like any others: identifying them would take memory in proportion to their number.
 

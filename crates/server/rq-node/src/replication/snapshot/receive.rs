@@ -274,6 +274,7 @@ impl Shared {
             Some(staging) => staging,
             None => place.insert(Staging::create(&self.files, &self.scratch, offer.page_size)?),
         };
+        staging.forget_checksums()?;
         let staged = staging.page_count()?;
         let missing = u64::from(offer.page_count.saturating_sub(staged));
         let needed = missing * u64::from(offer.page_size);
@@ -311,7 +312,7 @@ impl Shared {
             let last = first + (u32::try_from(checksums.len()).unwrap_or(u32::MAX) - 1);
             check_page_range(held_extent, last)?;
             let own = self.replacer.readers();
-            let compared = compare::compare(staging, own, first, checksums, held_extent.is_some())
+            let compared = compare::compare(staging, own, first, checksums)
                 .map_err(|error| self.log_failure(&error))?;
             self.check(transfer, round, |session| {
                 session.transfer_status.pages_kept += compared.matching_pages;
@@ -339,10 +340,7 @@ impl Shared {
                 let reason = "pages arrived that are not what was sent";
                 return Err((Refusal::Damaged, reason.to_owned()));
             }
-            let mut stored = staging.write(&pages.numbers, &data);
-            if held_extent.is_some() && stored.is_ok() {
-                stored = staging.record_checksums(&pages.numbers, &sums);
-            }
+            let stored = staging.write(&pages.numbers, &data, &sums);
             stored.map_err(|error| self.log_failure(&error))?;
             let count = pages.numbers.len() as u64;
             self.check(transfer, round, |session| session.transfer_status.pages_received += count)?;
