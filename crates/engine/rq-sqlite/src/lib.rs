@@ -193,7 +193,7 @@ pub use pages::application::ApplicationCopy;
 pub use pages::mirror::{Label, PageWriter};
 pub use pages::mounted::{MountedDatabase, PageTransaction};
 pub use pages::replacement::FileReplacement;
-pub use pages::tracker::{TrackedSnapshot, Tracker};
+pub use pages::tracker::{TrackedSnapshot, Tracker, WriteRecorder};
 pub use pages::usage::FileUsage;
 pub use pages::watched::WatchedDatabase;
 pub use read::page_reader::{

@@ -71,6 +71,23 @@ pub struct TrackedSnapshot {
     written: WrittenPages,
 }
 
+/// Collects the numbers of the pages that commits write. Memory: one bit for each page.
+#[derive(Debug)]
+pub struct WriteRecorder(Arc<Mutex<WrittenPages>>);
+
+impl WriteRecorder {
+    /// Begins to collect the pages that are written to the database of a pool.
+    pub fn new(readers: &Readers) -> Self {
+        Self(readers.listeners().listen_from_now())
+    }
+
+    /// The pages that were written since the previous call; `None` if they are not all known.
+    pub fn take(&self) -> Option<PageSet> {
+        let written = mem::take(&mut *lock(&self.0));
+        if written.all { None } else { Some(written.pages) }
+    }
+}
+
 impl Tracker {
     /// Begins to track the database of a pool. Nothing is read yet.
     pub fn new(readers: &Readers) -> Self {

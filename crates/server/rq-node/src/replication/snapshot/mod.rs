@@ -10,8 +10,9 @@
 //!    being sent.
 //! 3. A *held* round runs under one read transaction, at one applied index. If the WAL grows too much meanwhile, it
 //!    continues as an ordinary round. The first round is held while that is cheap: a database that is not written to
-//!    during the transfer needs no second round, in which the sender would read everything again. Later rounds are held
-//!    once few pages differ.
+//!    during the transfer needs no second round, in which the sender would read everything again. A later round is held
+//!    once few pages were written during the previous one. Until then, rounds send only the written pages, and compare
+//!    nothing.
 //! 4. The sender finishes with the checksum of all pages. The receiver compares it with that of its file, syncs,
 //!    inspects it through SQLite and hands it to [`Installer::install`].
 //!
@@ -19,7 +20,8 @@
 //! restarted: the pages already there are compared like all others.
 //!
 //! # Invariants
-//! - Memory on both sides is constant: a few ranges of checksums and a few chunks of pages.
+//! - Both sides hold only a few ranges of checksums and a few chunks of pages in memory. The sender also needs up to two
+//!   bits for each page, to know which were written.
 //! - The receiver computes its own checksums, from the pages that it stores. It reads the pages of an earlier transfer
 //!   from its file.
 //! - The receiver's database is untouched until the install, and its staging file has no other reader.

@@ -1,4 +1,5 @@
-//! One round of a transfer: compares all pages and sends those that differ, or sends all without comparing.
+//! One round of a transfer: compares all pages and sends those that differ, or sends all pages or
+//! the recently written ones without comparing.
 //!
 //! Several calls are in flight at once, so that reading, sending and storing overlap. Pages known
 //! to differ are sent before further ranges are compared, so that the list of them stays short.
@@ -6,7 +7,7 @@
 use std::{collections::VecDeque, sync::atomic::Ordering, time::Duration};
 
 use bytes::Bytes;
-use rq_sqlite::{PageReadError, PageReader, PageSnapshot, StoredState, checksum_of_page};
+use rq_sqlite::{PageReadError, PageReader, PageSet, PageSnapshot, StoredState, checksum_of_page};
 use rq_sync::lock;
 use tokio::{task::JoinSet, time::Instant};
 
@@ -47,6 +48,8 @@ pub(super) struct Round {
     pub(super) duration: Duration,
     /// The last page to compare. Later pages are sent without comparison, because the receiver lacks them.
     comparable: u32,
+    /// The only pages that this round sends. Such a round compares nothing, and is never held.
+    selection: Option<PageSet>,
     /// The next page to compare, or to send without comparison.
     next: u64,
     wal_bytes_at_begin: u64,
@@ -83,6 +86,7 @@ impl Round {
         number: u64,
         in_transaction: bool,
         comparable: u32,
+        selection: Option<PageSet>,
     ) -> Result<Self, TransferError> {
         sending.source.in_transaction = true;
         let snapshot = sending.read(PageReader::begin).await?;
@@ -114,6 +118,7 @@ impl Round {
             duration: Duration::ZERO,
             // After the first round the receiver has all that is worth comparing.
             comparable: if number == 1 { comparable } else { u32::MAX },
+            selection,
             next: 1,
             wal_bytes_at_begin: sending.wal.bytes(),
             started_at: Instant::now(),
@@ -185,7 +190,7 @@ impl Round {
         }
     }
 
-    /// Begins the next range: has it compared, or sends all of it.
+    /// Begins the next range: has it compared, or sends all of it or its selected pages.
     async fn begin_range(
         &mut self,
         sending: &mut OutgoingTransfer<'_>,
@@ -197,6 +202,10 @@ impl Round {
         let count = pages_left.min(max_pages).min(if known == 0 { u32::MAX } else { known });
         self.next += u64::from(count);
         sending.running.pages_seen.fetch_add(count.into(), Ordering::Relaxed);
+        if let Some(selection) = &self.selection {
+            self.pending.push_back(DifferingRange::selected(first, count, selection));
+            return Ok(());
+        }
         if known == 0 {
             self.pending.push_back(DifferingRange::all(first, count));
             return Ok(());
@@ -288,6 +297,18 @@ impl DifferingRange {
         let mut bitmap = vec![0xff; bits.div_ceil(8)];
         if let Some(last) = bitmap.last_mut() {
             *last >>= bits.next_multiple_of(8) - bits;
+        }
+        Self { first, bitmap: bitmap.into(), next_bit: 0, is_in_checksum: false }
+    }
+
+    /// The pages of a range that are in `selection`.
+    fn selected(first: u32, count: u32, selection: &PageSet) -> Self {
+        let bits = usize::try_from(count).expect("32 bits fit");
+        let mut bitmap = vec![0_u8; bits.div_ceil(8)];
+        for (bit, number) in (0..bits).zip(first..) {
+            if selection.contains(number) {
+                bitmap[bit / 8] |= 1 << (bit % 8);
+            }
         }
         Self { first, bitmap: bitmap.into(), next_bit: 0, is_in_checksum: false }
     }

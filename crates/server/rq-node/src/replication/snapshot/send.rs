@@ -2,14 +2,16 @@
 
 use std::{
     sync::{Arc, atomic::Ordering},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use bytes::Bytes;
-use rq_sqlite::{EntryId, PageReadError, PageReader, PageSnapshot, Readers, WalSize};
+use rq_sqlite::{
+    EntryId, PageReadError, PageReader, PageSet, PageSnapshot, Readers, WalSize, WriteRecorder,
+};
 use rq_sync::lock;
 use rq_transport::{Call, Lane, Network};
-use tokio::sync::SemaphorePermit;
+use tokio::{sync::SemaphorePermit, time::Instant};
 
 use super::{
     Refusal, SendProgress, TransferError, Transfers, blocking,
@@ -195,10 +197,14 @@ impl OutgoingTransfer<'_> {
     ) -> Result<TransferSummary, TransferError> {
         let comparable = self.offer(snapshot_source, first).await?;
         let mut last: Option<Round> = None;
+        let writes = WriteRecorder::new(&snapshot_source.readers);
         for number in 1..=ROUNDS_MAX {
-            let hold = may_hold(last.as_ref());
+            let written = writes.take();
+            let hold = may_hold(last.as_ref(), written.as_ref());
+            // A held round compares every page, so the result never depends on the recorded writes.
+            let selection = if hold { None } else { written };
             let began = Instant::now();
-            let mut round = Round::begin(&mut self, number, hold, comparable).await?;
+            let mut round = Round::begin(&mut self, number, hold, comparable, selection).await?;
             let before = last.map(|round| round.differing);
             round.run(&mut self).await?;
             tracing::debug!(
@@ -358,10 +364,11 @@ impl ReceiverConnection {
 
 /// Whether the next round may be held: the first, which is the last if little is written meanwhile, and one in which
 /// little is expected to differ. If that expectation is wrong, the round turns into an ordinary one.
-fn may_hold(last: Option<&Round>) -> bool {
-    last.is_none_or(|last| {
-        last.differing <= FEW_PAGES || last.duration <= SHORT_ROUND || !last.shrinks
-    })
+/// `written` are the pages that were written since the last round began, if they are known.
+fn may_hold(last: Option<&Round>, written: Option<&PageSet>) -> bool {
+    let Some(last) = last else { return true };
+    let expected = written.map_or(last.differing, |pages| pages.iter().count() as u64);
+    expected <= FEW_PAGES || last.duration <= SHORT_ROUND || !last.shrinks
 }
 
 /// The applied index of a snapshot.

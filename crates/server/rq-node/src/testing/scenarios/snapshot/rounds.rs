@@ -1,7 +1,7 @@
 //! The number of rounds in a transfer: one if little is written meanwhile, however large the database is; otherwise a
 //! further round sends the changed pages.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
 use rq_storage::{Execution, FaultFiles, FaultHook, Operation, Verdict};
 use rq_transport::Network;
@@ -138,6 +138,40 @@ async fn a_long_first_round_releases_its_transaction_sooner_if_there_are_writes(
     }
     // The amount written is far below the limit of a short round.
     assert_eq!(rounds, [1, 2]);
+}
+
+/// Sends a large database over a slow link, and runs `write` early in the first round. Returns the
+/// number of rounds, and the number of pages that the receiver has found equal in all of them.
+async fn rounds_and_equal_pages(write: &'static str) -> (u64, u64) {
+    let (source, target) = (Arc::new(large()), Party::new());
+    let wires = Wires::to(&target);
+    let (writer, receiver) = (Arc::clone(&source), target.receiver.clone());
+    let (reporter, reports) = mpsc::channel();
+    wires.decide(move |number, _| {
+        if number == 10 {
+            writer.apply(&[write]);
+        }
+        reporter.send(receiver.status().map_or(0, |status| status.pages_kept)).unwrap();
+        Fate::Arrives
+    });
+    let options = TransferOptions { bytes_per_second: 2_000_000, ..medium() };
+    let sent = send_with(&source, &wires, options).await.unwrap();
+    check(&source, &target, &sent);
+    let equal_pages: u64 = reports.try_iter().max().unwrap();
+    assert!(equal_pages <= sent.page_count, "pages were compared twice: {equal_pages}, {sent:?}");
+    (sent.rounds, equal_pages)
+}
+
+/// Each comparison makes the sender read its whole database, so only the last round has one.
+#[tokio::test(start_paused = true)]
+async fn tier2_a_long_transfer_compares_the_pages_only_once() {
+    let few_pages = "INSERT INTO t (x) VALUES (randomblob(6000000))";
+    let many_pages = "UPDATE t SET x = randomblob(40000000) WHERE id = 1000";
+    for (write, expected_rounds) in [(few_pages, 2), (many_pages, 3)] {
+        let (rounds, equal_pages) = rounds_and_equal_pages(write).await;
+        assert_eq!(rounds, expected_rounds, "{write}");
+        assert!(equal_pages > PAGES_MIN, "{write}: {equal_pages}");
+    }
 }
 
 /// A disk on which every operation succeeds.
