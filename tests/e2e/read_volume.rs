@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use rq_tests::{Node, cluster::Cluster};
+use rq_tests::{Node, cluster::Cluster, wait_until};
 
 use crate::desk::Desk;
 
@@ -68,4 +68,23 @@ fn a_new_leader_resumes_the_archive_without_reading_its_database() {
     desk.ok("rqctl restore run archive --to restored.sqlite");
     let query = "SELECT count(*) FROM small; SELECT body FROM files WHERE rowid = 40";
     assert_eq!(desk.ok(&format!("sqlite3 restored.sqlite '{query}'")), "2\nchanged");
+}
+
+#[test]
+fn status_and_wait_show_how_much_a_joining_node_has_received() {
+    // At this rate the transfer takes over six minutes, and so outlasts the test.
+    let (leader, mut desk) =
+        (Node::builder().flags(["-limit-transfer-rate=20kB"]).start(), Desk::new());
+    desk.connect(&leader);
+    fill(&leader);
+    assert!(leader.post("/snapshot?trailing_logs=1", "").status < 300);
+    let _joining = Node::builder().flags(["-node-id", "2", "-join", leader.raft_addr()]).spawn();
+
+    let mut status = String::new();
+    wait_until("the status shows an amount", || {
+        status = desk.run("rqctl status").1;
+        status.contains("node 2 is receiving the database: ") && status.contains(" kB of 8.")
+    });
+    assert!(!status.contains("should shrink") && !status.contains("database yet"), "{status}");
+    desk.expect("rqctl node wait 2 --for voter --within 2s", 124, "is receiving the database: ");
 }

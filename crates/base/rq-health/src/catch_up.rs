@@ -1,4 +1,5 @@
-//! Reports the voters that do not catch up with the leader, and those that could not after an outage.
+//! Reports the voters that do not catch up with the leader, those that could not after an outage,
+//! and the progress of a member that receives the database.
 
 use rq_api::status::friendly_bytes;
 
@@ -6,6 +7,50 @@ use crate::{
     Check, Problem, Severity,
     cluster::{Cluster, Member, MemberStatus},
 };
+
+impl MemberStatus {
+    /// How far the member is with receiving the database, as the predicate of a sentence; `None` if
+    /// it receives nothing. With the `page_size` of that database, the text includes the amount.
+    pub fn transfer_progress(&self, page_size: Option<u64>) -> Option<String> {
+        let transfers = self.document["store"]["transfers"].as_array()?;
+        let incoming = transfers.iter().find(|transfer| transfer["to"].is_null())?;
+        let number = |key: &str| incoming[key].as_u64().unwrap_or(0);
+        if incoming["installing"] == true {
+            return Some("has received the database, and is installing it".to_owned());
+        }
+        // The counters cover all rounds, so they are a share of the database only in the first.
+        let round = number("round");
+        if round > 1 {
+            return Some(format!(
+                "has received the database, and is receiving the pages that changed meanwhile (round {round})"
+            ));
+        }
+        let total = number("page_count").max(1);
+        let done = number("pages_sent").saturating_add(number("pages_compared")).min(total);
+        let percent = done.saturating_mul(100) / total;
+        let Some(page_size) = page_size else {
+            return Some(format!("is receiving the database: {percent} %"));
+        };
+        let [done, total] =
+            [done, total].map(|pages| friendly_bytes(pages.saturating_mul(page_size)));
+        Some(format!("is receiving the database: {done} of {total} ({percent} %)"))
+    }
+}
+
+/// Reports the progress of a member that is behind because it receives the database. Its
+/// replication lag would mislead, because that can only grow until the transfer ends.
+pub(crate) fn transfer(cluster: &Cluster, member: &Member) -> Option<Problem> {
+    let state = member.state.as_ref().ok()?;
+    let leader = cluster.leader()?.state.as_ref().ok()?;
+    if state.is_ready && !cluster.is_lagging(member) {
+        return None;
+    }
+    let page_size = leader.document["store"]["sqlite3"]["mem_stats"]["page_size"].as_u64();
+    let progress = state.transfer_progress(page_size.filter(|size| *size > 0))?;
+    let advice = "wait: its replication lag grows until the transfer ends. If the transfer is slow, \
+                  check -limit-transfer-rate, the node's disk, and its network link to the leader";
+    Some(Problem::new(format!("node {} {progress}", member.node.id), advice))
+}
 
 pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let (id, state) = (&member.node.id, member.state.as_ref().ok()?);
@@ -31,6 +76,7 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let lag = cluster.lag(member).filter(|_| is_lagging)?;
     let advice = match state.document["catch_up"]["snapshot_error"].as_str() {
         Some(error) => format!("repair its data directory, where a snapshot cannot be stored: {error}"),
+        None if transfer(cluster, member).is_some() => return None,
         None if !state.impairments.is_empty() => "correct the problem that the node reports".to_owned(),
         None => "wait if it is receiving a snapshot; otherwise check the load on its disk, and its network link to the leader".to_owned(),
     };
@@ -89,6 +135,27 @@ mod tests {
             "{:?}",
             Verdict::of(&Cluster { members: (1..=3).map(member).collect() }, Vec::new())
         )
+    }
+
+    #[test]
+    fn a_transfer_is_described_in_each_of_its_phases() {
+        let progress = |to: Option<&str>, round: u64, installing: bool, page_size: Option<u64>| {
+            let transfer = json!({
+                "to": to, "round": round, "installing": installing,
+                "page_count": 10_000, "pages_sent": 2000, "pages_compared": 500,
+            });
+            let document = json!({ "store": { "transfers": [transfer] } });
+            MemberStatus { document, ..MemberStatus::default() }.transfer_progress(page_size)
+        };
+        for (text, expected) in [
+            (progress(None, 1, false, Some(4096)), "the database: 10 MB of 41 MB (25 %)"),
+            (progress(None, 1, false, None), "the database: 25 %"),
+            (progress(None, 2, false, None), "changed meanwhile (round 2)"),
+            (progress(None, 2, true, None), "is installing it"),
+        ] {
+            assert!(text.as_ref().is_some_and(|text| text.ends_with(expected)), "{text:?}");
+        }
+        assert_eq!(progress(Some("db2:4002"), 1, false, None), None, "the member is the sender");
     }
 
     #[test]

@@ -203,7 +203,9 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
         .filter(|report| !is_reported_elsewhere(report))
         .map(describe)
         .collect();
-    if let Some(lag) =
+    if let Some(transfer) = catch_up::transfer(cluster, member) {
+        problems.push(transfer);
+    } else if let Some(lag) =
         cluster.lag(member).filter(|lag| *lag > LAG_ALLOWED && !cluster.is_lagging(member))
     {
         let what = format!("node {id} is {lag} entries behind");
@@ -371,6 +373,13 @@ mod tests {
         joining.members[0].state.as_mut().unwrap().applied_index = 5;
         joining.members[2].state.as_mut().unwrap().is_ready = false;
         assert_eq!(problems(&joining)[0].what, "node 3 does not have the database yet");
+        let transfer = serde_json::json!({ "round": 1, "page_count": 4, "pages_sent": 1 });
+        joining.members[0].state.as_mut().unwrap().applied_index = 5000;
+        joining.members[1].state.as_mut().unwrap().applied_index = 5000;
+        joining.members[2].state.as_mut().unwrap().document =
+            serde_json::json!({ "store": { "transfers": [transfer] } });
+        let reported: Vec<_> = problems(&joining).into_iter().map(|problem| problem.what).collect();
+        assert_eq!(reported, ["node 3 is receiving the database: 25 %"]);
         whole.members[1].state = Err("no response within 3 s".to_owned());
         let problems = problems(&whole);
         assert!(

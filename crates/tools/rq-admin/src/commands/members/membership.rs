@@ -159,20 +159,31 @@ pub(super) async fn lack(
         Ok(member) => member,
     };
     if is_wanted(NodeState::Voter) && !member.node.is_voter {
-        return Ok(Some("it is not a voter yet".to_owned()));
+        let reason = "it is not a voter yet".to_owned();
+        return Ok(Some(transfer_progress(client, member).await.unwrap_or(reason)));
     }
     if is_wanted(NodeState::Replica) && member.node.is_voter {
         return Ok(Some("it is still a voter".to_owned()));
     }
-    let client = member.client(client)?;
+    let member_client = member.client(client)?;
     if states == [NodeState::Replica] {
         return Ok(None);
     }
     // Query the node itself: a replacement with a voter's ID may not be ready yet.
     let params = Params { sync: is_wanted(NodeState::CaughtUp), ..Params::default() };
-    let response = client.ready(&params).await?;
+    let response = member_client.ready(&params).await?;
+    if response.is_ready {
+        return Ok(None);
+    }
     let last = response.checks.last().map_or("no reason given", String::as_str);
-    Ok((!response.is_ready).then(|| format!("it is not ready: {last}")))
+    let reason = format!("it is not ready: {last}");
+    Ok(Some(transfer_progress(client, member).await.unwrap_or(reason)))
+}
+
+/// Says how much of the database a member has received, if it is receiving one.
+async fn transfer_progress(client: &Client, member: &Member) -> Option<String> {
+    let status = Box::pin(member.ask(client)).await.ok()?;
+    Some(format!("it {}", status.transfer_progress(None)?))
 }
 
 #[cfg(test)]
