@@ -86,5 +86,23 @@ fn status_and_wait_show_how_much_a_joining_node_has_received() {
         status.contains("node 2 is receiving the database: ") && status.contains(" kB of 8.")
     });
     assert!(!status.contains("should shrink") && !status.contains("database yet"), "{status}");
-    desk.expect("rqctl node wait 2 --for voter --within 2s", 124, "is receiving the database: ");
+    desk.expect("rqctl node wait 2 --for voter --within 3s", 124, "is receiving the database: ");
+}
+
+#[test]
+fn a_rehearsal_compares_its_copy_without_a_backup_of_it() {
+    let (node, mut desk) = (Node::start(), Desk::new());
+    desk.connect(&node);
+    fill(&node);
+    // The rows do not fit into a pipe, so the rehearsal waits in the middle of its comparison
+    // while the reader of the pipe lists the large temporary files.
+    fs::write(desk.path("migration.sql"), "INSERT INTO small WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 20000) SELECT i FROM n").unwrap();
+    let list = "find rqctl-scratch-* -name '*.sqlite' -size +4000k > files.txt";
+    let output = desk.ok(&format!(
+        "rqctl rehearse --rows migration.sql | (read -r first; {list} || true; tail -n 8)"
+    ));
+    assert!(output.contains("Undo could revert") && output.contains("Verdict: passed"), "{output}");
+    let files = fs::read_to_string(desk.path("files.txt")).unwrap();
+    let backups = files.lines().filter(|path| !path.contains("/data/")).count();
+    assert!(files.contains("/data/db.sqlite") && backups == 1, "{files}");
 }

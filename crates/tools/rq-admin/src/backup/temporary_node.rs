@@ -30,6 +30,9 @@ use super::leftovers::ScratchDirectory;
 /// directory to remove.
 const SUPERVISOR: &str = r#"folder=$1; shift; "$@" </dev/null & exec >/dev/null 2>&1; read -r _; kill -KILL $!; wait; rm -rf -- "$folder""#;
 
+/// The name of the node's data directory within its scratch directory.
+const DATA_DIRECTORY: &str = "data";
+
 /// How long the node may take to become ready.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -49,7 +52,7 @@ pub(crate) struct TemporaryNode {
     /// The node's HTTP address.
     pub(crate) address: String,
     pub(crate) credentials: Credentials,
-    _directory: ScratchDirectory,
+    directory: ScratchDirectory,
 }
 
 impl TemporaryNode {
@@ -111,7 +114,7 @@ impl TemporaryNode {
         command.args(["-c", SUPERVISOR, "sh"]).arg(folder.path()).arg(rqd);
         command.args(["-http-addr", &http, "-raft-addr", &raft]).args(flags);
         command.arg("-auth").arg(users).arg("-cluster-secret-file").arg(secret);
-        command.arg(folder.path().join("data"));
+        command.arg(folder.path().join(DATA_DIRECTORY));
         if let Some(bytes) = memory_bytes {
             command.env("RQ_LEADER_MEMORY_BYTES", bytes.to_string());
         }
@@ -124,9 +127,14 @@ impl TemporaryNode {
             stderr.lines().map_while(Result::ok).try_for_each(|line| lines.send(line))
         });
         let mut node =
-            Self { supervisor, log, client, address: http, credentials, _directory: folder };
+            Self { supervisor, log, client, address: http, credentials, directory: folder };
         node.wait_ready(rqd).await?;
         Ok(node)
+    }
+
+    /// The path of the node's database, which is in WAL mode.
+    pub(crate) fn database_path(&self) -> PathBuf {
+        self.directory.path().join(DATA_DIRECTORY).join("db.sqlite")
     }
 
     /// Waits for the next line of the node's log; `None` once the node has exited.

@@ -49,11 +49,10 @@ pub(super) struct Table {
 }
 
 impl DatabaseFile {
-    pub(super) fn open(path: &Path, name: &str) -> Result<Self, DiffError> {
+    pub(super) fn open(path: &Path, name: &str, access: Access) -> Result<Self, DiffError> {
         let unreadable = |reason: String| DiffError::Read(format!("{name}: {reason}"));
         prepare_library().map_err(|error| unreadable(error.to_string()))?;
-        let connection =
-            open_copy(path, Access::Immutable).map_err(|error| unreadable(error.message))?;
+        let connection = open_copy(path, access).map_err(|error| unreadable(error.message))?;
         Self::describe(connection, name).map_err(|error| unreadable(error.to_string()))
     }
 
@@ -64,6 +63,8 @@ impl DatabaseFile {
         })?;
         // A name in double quotes must never be read as a string.
         connection.set_db_config(rusqlite::config::DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
+        // All reads see one state, even if the database is in use.
+        connection.execute_batch("BEGIN")?;
         let objects = read_objects(&connection)?;
         let positions = objects
             .iter()

@@ -1,4 +1,4 @@
-//! Compares two database files, which must not change meanwhile.
+//! Compares two database files, or a file and the database of a running node.
 //!
 //! Both tables are read in the order of their keys and merged (`merge`), so the memory depends only on the largest row.
 //! `script` writes the difference as SQL, and `damage` finds what a migration has lost or broken.
@@ -25,6 +25,7 @@ use self::{
     file::{DatabaseFile, Table},
     merge::TablePair,
 };
+use crate::connection::Access;
 
 /// Why a comparison is incomplete.
 #[derive(Debug, Error)]
@@ -83,7 +84,8 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Opens two files, each with its name in messages. Temporary files for sorting go next to them.
+    /// Opens two files, which must not change meanwhile, each with its name in messages. Temporary
+    /// files for sorting go next to them.
     ///
     /// # Errors
     /// A schema cannot be read, or neither has one of `tables`.
@@ -92,8 +94,8 @@ impl Comparison {
         after: (&Path, &str),
         tables: &[String],
     ) -> Result<Self, DiffError> {
-        let (before, after) =
-            (DatabaseFile::open(before.0, before.1)?, DatabaseFile::open(after.0, after.1)?);
+        let before = DatabaseFile::open(before.0, before.1, Access::Immutable)?;
+        let after = DatabaseFile::open(after.0, after.1, Access::Immutable)?;
         if let Some(name) =
             tables.iter().find(|name| before.table(name).or(after.table(name)).is_none())
         {
@@ -103,6 +105,19 @@ impl Comparison {
             before,
             after,
             selection: tables.iter().map(|name| name.to_ascii_lowercase()).collect(),
+        })
+    }
+
+    /// Like [`Self::open`] for all tables, but another process may have `after` open in WAL mode.
+    /// That process cannot reset its WAL until the comparison is dropped.
+    ///
+    /// # Errors
+    /// A schema cannot be read.
+    pub fn open_live(before: (&Path, &str), after: (&Path, &str)) -> Result<Self, DiffError> {
+        Ok(Self {
+            before: DatabaseFile::open(before.0, before.1, Access::Immutable)?,
+            after: DatabaseFile::open(after.0, after.1, Access::Read)?,
+            selection: BTreeSet::new(),
         })
     }
 

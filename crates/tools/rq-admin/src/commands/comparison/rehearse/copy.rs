@@ -2,11 +2,16 @@
 
 use std::{
     cell::Cell,
-    path::Path,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
-use rq_api::{bodies::Statements, params::Params, paths, results::StatementResult};
+use rq_api::{
+    bodies::Statements,
+    params::{Level, Params},
+    paths,
+    results::StatementResult,
+};
 use rq_client::{Client, Request, Statement};
 use rq_sql::messages::LoggedError;
 use rq_terminal::failure::{Exit, Failure};
@@ -45,7 +50,8 @@ pub(super) async fn start(
             "this database stores the directories of applications; export one with rqctl app export, and name its SQLite file with --from",
         ));
     }
-    let mut flags = vec!["-log-level=debug", "-log-format=json"];
+    // The copy has no voters to compare with, so its periodic checks would read it in vain.
+    let mut flags = vec!["-log-level=debug", "-log-format=json", "-check-interval=0"];
     flags.extend(setup.flags.iter().map(String::as_str));
     let compatibility = setup.compatible_release.map(|name| format!("-stay-compatible={name}"));
     let all_flags: Vec<_> = flags.iter().copied().chain(compatibility.as_deref()).collect();
@@ -57,6 +63,18 @@ pub(super) async fn start(
         started => started?,
     };
     load_into(context, &node.client, input).await.map(|()| node)
+}
+
+/// Waits until the node has applied the writes in its log, and returns the path of its database.
+/// The comparison reads that file in place, because a backup would need twice its size on disk.
+pub(super) async fn current_database(
+    context: &Context,
+    node: &TemporaryNode,
+) -> Result<PathBuf, Failure> {
+    let client = context.without_default_timeout(&node.client);
+    let params = Params { level: Level::Strong, ..Params::default() };
+    client.query(&[Statement::new(PROBE)], &params).await?;
+    Ok(node.database_path())
 }
 
 /// Sends empty writes during `work`, and returns the longest time for which none succeeded. They also make the limits on

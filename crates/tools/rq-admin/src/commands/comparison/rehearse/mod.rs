@@ -38,7 +38,7 @@ use crate::{
         temporary_node::{TemporaryNode, find_rqd},
     },
     cli::Rehearse,
-    commands::{backup::save_unchecked, restore::fetch::fetch_database},
+    commands::restore::fetch::fetch_database,
     signals::unless_stopped,
 };
 
@@ -57,7 +57,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     }
     let setup = ClusterSetup::query(context, args).await?;
     migration.check_target(&setup)?;
-    let (_directory, before, source) =
+    let (before_directory, before, source) =
         Box::pin(fetch_database(context, args.from.as_deref(), args.at.as_ref())).await?;
     context.say_despite_quiet(&format!("rehearsing on a temporary copy of {source}"));
     let start_copy =
@@ -72,27 +72,31 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     let mut node = start_copy().await?;
     let mark = HistoryMark::take(&node.client).await;
     let observed = Box::pin(observe(context, &migration, &mut node, &setup)).await?;
-    let directory = scratch()?;
-    let after =
-        Box::pin(save_unchecked(context, &node.client, directory.path().to_owned())).await?;
-    let planning = async {
-        let planned = async { mark?.undo_obstacle(context, &node.client).await }.await;
-        Ok(planned.unwrap_or_else(|failure| Some(failure.message)))
-    };
-    let obstacle_on_copy = unless_stopped(Box::pin(planning), INTERRUPTED).await?;
-    drop(node);
+    let waiting = Box::pin(copy::current_database(context, &node));
+    let after = unless_stopped(waiting, INTERRUPTED).await?;
     let (difference, damage) = compare(context, args, [before.clone(), after], source).await?;
-    drop(directory);
-    let mut tool_run = None;
-    if let Some(scripts) = migration.scripts_of_tool() {
-        let running = ToolRun::run(context, scripts, start_copy().await?, before.clone());
-        tool_run = Some(Box::pin(running).await?);
+    // Planning the undo may rewrite whole tables in the WAL, so free the original's space first.
+    let scripts_of_tool = migration.scripts_of_tool();
+    if scripts_of_tool.is_none() {
+        drop(before_directory);
     }
     let undo_obstacle = if difference.is_empty() {
         None
+    } else if let Some(obstacle) = setup.undo_obstacle(&difference) {
+        Some(obstacle)
     } else {
-        setup.undo_obstacle(&difference).or(obstacle_on_copy)
+        let planning = async {
+            let planned = async { mark?.undo_obstacle(context, &node.client).await }.await;
+            Ok(planned.unwrap_or_else(|failure| Some(failure.message)))
+        };
+        unless_stopped(Box::pin(planning), INTERRUPTED).await?
     };
+    drop(node);
+    let mut tool_run = None;
+    if let Some(scripts) = scripts_of_tool {
+        let running = ToolRun::run(context, scripts, start_copy().await?, before.clone());
+        tool_run = Some(Box::pin(running).await?);
+    }
     let (report, result) =
         Rehearsal { observed, difference, damage, tool_run, undo_obstacle }.conclude(args);
     if args.rows {
@@ -172,7 +176,7 @@ async fn compare(
 ) -> Result<(Difference, Damage), Failure> {
     let (shows_rows, format) = (args.rows, context.global.output);
     let comparing = in_thread(move |_| {
-        let comparison = Comparison::open((&before, &source), (&after, "the copy"), &[])?;
+        let comparison = Comparison::open_live((&before, &source), (&after, "the copy"))?;
         let difference = if shows_rows {
             rows::print(&comparison, format)?
         } else {

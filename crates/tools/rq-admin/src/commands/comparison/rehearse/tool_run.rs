@@ -7,14 +7,15 @@ use rq_terminal::failure::{Exit, Failure};
 use serde_json::{Value, json};
 
 use super::{
+    copy,
     findings::{self, Finding},
     migration::INTERRUPTED,
     script::SavedScript,
 };
 use crate::{
     Context,
-    backup::{integrity::scratch, spool::in_thread, temporary_node::TemporaryNode},
-    commands::{backup::save_unchecked, comparison::report},
+    backup::{spool::in_thread, temporary_node::TemporaryNode},
+    commands::comparison::report,
     signals::unless_stopped,
 };
 
@@ -53,13 +54,11 @@ impl ToolRun {
                 result => result?,
             }
         }
-        let directory = scratch()?;
-        let after =
-            Box::pin(save_unchecked(context, &node.client, directory.path().to_owned())).await?;
-        drop(node);
+        let waiting = Box::pin(copy::current_database(context, &node));
+        let after = unless_stopped(waiting, INTERRUPTED).await?;
         let comparing = in_thread(move |_| {
             let comparison =
-                Comparison::open((&before, "the database"), (&after, "the copy"), &[])?;
+                Comparison::open_live((&before, "the database"), (&after, "the copy"))?;
             comparison.damage(&comparison.compare(None)?)
         });
         let compared = unless_stopped(comparing, INTERRUPTED).await?;
