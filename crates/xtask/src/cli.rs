@@ -116,9 +116,18 @@ pub(crate) struct BenchArguments {
     /// measurements, three failovers and a database of 100 MB.
     #[arg(long)]
     pub(crate) quick: bool,
-    /// The size of the database for `data`, `pauses`, `mount`, `app`, `archive` and `maintenance`.
+    /// The size of the database for `data`, `pauses`, `mount`, `app`, `archive` and `maintenance`, and of the
+    /// smaller one for `large`.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) megabytes: u64,
+    /// For `large`, the operations to measure, separated by commas.
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        default_value = "archive,join,boot,rehearse,update,drop-table,restore-table,many-tables"
+    )]
+    pub(crate) operations: Vec<LargeOperation>,
     /// For `maintenance`, measures only `rqctl shrink`, which gets 2 and 20 times --megabytes.
     #[arg(long)]
     pub(crate) only_shrink: bool,
@@ -236,6 +245,8 @@ pub(crate) enum Benchmark {
     History,
     /// Reads and writes beside an index build, an update of all rows, `rqctl batch`, a cancel and `rqctl shrink`; compares with Postgres and VACUUM.
     Maintenance,
+    /// The time, CPU, I/O, disk space and write pauses of operations with --megabytes and ten times as much; needs Linux and sqlite3.
+    Large,
     /// Comparing two databases, beside `sqldiff`.
     Diff,
     /// The requests that an archive sends to S3, for a busy and an idle database, and the time until a new leader archives.
@@ -244,6 +255,27 @@ pub(crate) enum Benchmark {
     Shell,
     /// A node that joins over a link of 10 MB/s while the leader takes 500 writes a second; needs root.
     SlowLink,
+}
+
+/// An operation of the benchmark `large`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum LargeOperation {
+    /// A new leader resumes the archive.
+    Archive,
+    /// A node joins.
+    Join,
+    /// `rqctl boot`.
+    Boot,
+    /// `rqctl rehearse` of one ADD COLUMN.
+    Rehearse,
+    /// An UPDATE of all rows, beside sqlite3.
+    Update,
+    /// DROP TABLE, beside sqlite3.
+    DropTable,
+    /// `rqctl restore run --table` of a small table in a large database.
+    RestoreTable,
+    /// The same restore among 200 and 2,000 tables.
+    ManyTables,
 }
 
 /// A part of the benchmark `app`.

@@ -180,7 +180,7 @@ pub(super) fn three(bench: &Bench, name: &str) -> ClusterBuilder {
 }
 
 /// Waits until each node has the last row, and returns the highest peak of their memory.
-fn wait_for_rows(nodes: &[&Node], rows: &Value) -> Result<u64, Failure> {
+pub(super) fn wait_for_rows(nodes: &[&Node], rows: &Value) -> Result<u64, Failure> {
     let count = Request::get("/db/query?level=none&q=SELECT%20max(id)%20FROM%20t");
     let began = Instant::now();
     for node in nodes {

@@ -21,6 +21,7 @@ mod endurance;
 mod figures;
 mod growth;
 mod history;
+mod large;
 mod maintenance;
 mod mount;
 mod outages;
@@ -159,6 +160,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
             }
             shrinking::measure(&bench, arguments.megabytes)?;
         }
+        Benchmark::Large => large::measure(&bench, arguments.megabytes, &arguments.operations)?,
         Benchmark::Diff => diff::measure(&bench, arguments.megabytes)?,
         Benchmark::Requests => requests::measure(&bench, arguments.minutes)?,
         Benchmark::Shell => shell::measure(&mut bench, arguments)?,
@@ -199,6 +201,7 @@ impl Bench {
             Benchmark::Archive
             | Benchmark::Encryption
             | Benchmark::Diff
+            | Benchmark::Large
             | Benchmark::Maintenance
             | Benchmark::Mount
             | Benchmark::App

@@ -168,7 +168,7 @@ fn join_and_leave(bench: &Bench, leader: &Node) -> Result<(), Failure> {
     expect_success(leader, &Request::new("DELETE", "/remove", format!(r#"{{"id":"{name}"}}"#)))
 }
 
-fn expect_success(node: &Node, request: &Request) -> Result<(), Failure> {
+pub(super) fn expect_success(node: &Node, request: &Request) -> Result<(), Failure> {
     let response = node.request(request);
     if response.status < 300 {
         Ok(())
