@@ -192,6 +192,9 @@ mod migration_files;
 /// The free pages of the database.
 mod free_pages;
 
+/// The statistics of the query planner.
+mod statistics;
+
 /// `/metrics`, the alert rules and the dashboard.
 mod monitoring;
 

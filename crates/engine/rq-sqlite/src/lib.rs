@@ -122,6 +122,7 @@ mod schema_memory;
 mod shrink;
 mod shrink_step;
 mod statement;
+mod statistics;
 #[cfg(test)]
 mod testing;
 mod transcript;

@@ -88,6 +88,11 @@ int rq_reset_temporary(sqlite3 *db){
   return 1;
 }
 
+/* Discards the connection's schema, with its statistics. No statement may be running. */
+void rq_unload_schema(sqlite3 *db){
+  sqlite3ResetAllSchemasOfConnection(db);
+}
+
 /* Discards the columns that the connection has computed for its views. No statement may be running. */
 void rq_reset_views(sqlite3 *db){
   int i;

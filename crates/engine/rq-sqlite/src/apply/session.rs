@@ -81,6 +81,9 @@ pub(crate) struct WriterConnection {
     virtual_tables_are_warm: bool,
     /// Whether the current transaction changed the schema, so that a rollback makes the cached schema stale.
     transaction_touched_schema: bool,
+    /// Whether a commit may have changed the schema or the statistics. The writer clears the flag
+    /// when it has told the readers.
+    pub(crate) has_committed_schema_change: bool,
     /// Whether the request has changed settings of the connection.
     is_altered: bool,
     /// Whether the request has enabled `writable_schema`.
@@ -183,6 +186,7 @@ impl WriterConnection {
             schema_is_stale: false,
             virtual_tables_are_warm: false,
             transaction_touched_schema: false,
+            has_committed_schema_change: false,
             is_altered: false,
             writes_schema: false,
             has_temporary: false,
@@ -235,6 +239,7 @@ impl WriterConnection {
     pub(crate) fn commit(&mut self) -> Result<(), SqliteError> {
         self.end_space_budget();
         run(&mut self.internal.commit)?;
+        self.has_committed_schema_change |= self.transaction_touched_schema;
         self.transaction_touched_schema = false;
         if self.had_temporary {
             // Frees the space of temporary tables. The commit is already done, so if this fails it is retried after the

@@ -372,8 +372,12 @@ impl Writer {
         Ok(applied)
     }
 
-    /// Records what an applied entry has written, for the revalidation of open transactions.
+    /// Records what an applied entry has written, for the readers and for the revalidation of open
+    /// transactions.
     fn record_writes(&mut self, entry: &Entry<'_>) {
+        if std::mem::take(&mut self.session.has_committed_schema_change) {
+            self.readers.expire_statistics();
+        }
         match entry.operation {
             Operation::Blank | Operation::Membership(_) | Operation::Mounts(_) => return,
             // A step changes no row. If it has moved roots, it has recorded a change of the schema.

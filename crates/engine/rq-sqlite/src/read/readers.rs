@@ -6,6 +6,7 @@
 //! read waits only when all connections are in use.
 
 pub(crate) mod snapshot;
+mod statistics;
 
 use std::{
     collections::VecDeque,
@@ -13,7 +14,7 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc, Condvar, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -21,6 +22,7 @@ use std::{
 use rq_sync::lock;
 use thiserror::Error;
 
+use self::statistics::LoadedStatistics;
 use crate::{
     connection::{self, ReaderAuthorizer, VfsConnection},
     entry_context::EntryContext,
@@ -110,6 +112,8 @@ struct Pool {
     snapshots_max: usize,
     /// A large schema lowers both limits.
     schema_gauge: Arc<SchemaGauge>,
+    /// The number of commits that may have changed the planner's statistics.
+    statistics_epoch: AtomicU64,
     /// Kept here because the pool outlives a writer whose database is replaced.
     id_reservations: Arc<IdReservations>,
     /// The value returned for `PRAGMA foreign_keys`.
@@ -151,6 +155,7 @@ pub(crate) struct Reader {
     pub(crate) watch: Arc<ReaderAuthorizer>,
     /// The origin of `total_changes()`. On the connection of a snapshot, also the clock and the randomness of SQL.
     pub(crate) entry_context: Arc<EntryContext>,
+    statistics: LoadedStatistics,
     pub(crate) connection: VfsConnection,
 }
 
@@ -218,6 +223,7 @@ impl Readers {
             limit: options.readers_max.max(1),
             snapshots_max: options.snapshots_max.max(1),
             schema_gauge: Arc::default(),
+            statistics_epoch: AtomicU64::new(0),
             id_reservations: Arc::default(),
             foreign_keys: options.foreign_keys,
             temporary_bytes: options.read_temporary_bytes,
@@ -389,7 +395,10 @@ impl Readers {
             return self.pool.open(state, Reader::open).map(Some);
         };
         state.busy.push((Instant::now(), Arc::clone(&reader.control)));
-        Ok(Some(PooledConnection { pool: &self.pool, reader: Some(reader), snapshot: None }))
+        drop(state);
+        let mut loan = PooledConnection { pool: &self.pool, reader: Some(reader), snapshot: None };
+        loan.reader().refresh_statistics(&self.pool);
+        Ok(Some(loan))
     }
 
     /// Waits until one more connection may be in use; `Ok(None)` if `timeout` does not allow waiting.
@@ -486,6 +495,7 @@ impl Reader {
         vfs: &Arc<Vfs>,
         entry_context: Arc<EntryContext>,
     ) -> Result<Self, SqliteError> {
+        let statistics = LoadedStatistics::new(pool);
         let (mut connection, watch) = connection::open_reader(&pool.path, vfs, pool.foreign_keys)?;
         // The writer does not measure what a mount has changed.
         pool.schema_gauge.raise_to(schema_memory::estimate(&connection)?);
@@ -504,6 +514,7 @@ impl Reader {
             control: Arc::clone(control),
             watch,
             entry_context,
+            statistics,
             connection,
         })
     }

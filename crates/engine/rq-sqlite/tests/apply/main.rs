@@ -27,4 +27,5 @@ mod schema_limit;
 mod scripts;
 mod shrink;
 mod space;
+mod statistics;
 mod undo;

@@ -1,0 +1,44 @@
+//! The planner's statistics on real nodes, and in the tools.
+
+use rq_tests::Node;
+use serde_json::json;
+
+fn execute(node: &Node, sql: &str) {
+    node.execute(&json!([sql]).to_string());
+}
+
+fn create_jobs(node: &Node) {
+    execute(
+        node,
+        "CREATE TABLE jobs (id INTEGER PRIMARY KEY, owner, ticket);
+         CREATE INDEX by_owner ON jobs (owner); CREATE INDEX by_ticket ON jobs (ticket)",
+    );
+}
+
+/// Adds jobs whose owner and ticket are `values`, two expressions of the counter `i`.
+fn add_jobs(node: &Node, count: u32, values: &str) {
+    execute(
+        node,
+        &format!(
+            "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {count})
+             INSERT INTO jobs (owner, ticket) SELECT {values} FROM n"
+        ),
+    );
+}
+
+fn plan(node: &Node) -> String {
+    let rows = node.rows("EXPLAIN QUERY PLAN SELECT id FROM jobs WHERE owner = 1 AND ticket = 777");
+    rows[0][3].to_string()
+}
+
+#[test]
+fn the_next_read_after_analyze_uses_the_new_statistics() {
+    let node = Node::start();
+    create_jobs(&node);
+    add_jobs(&node, 200, "i, 1");
+    execute(&node, "ANALYZE");
+    add_jobs(&node, 20_000, "1, i");
+    assert!(plan(&node).contains("by_owner"), "{}", plan(&node));
+    execute(&node, "ANALYZE");
+    assert!(plan(&node).contains("by_ticket"), "{}", plan(&node));
+}
