@@ -3,6 +3,8 @@
 use rq_tests::Node;
 use serde_json::json;
 
+use crate::desk::Desk;
+
 fn execute(node: &Node, sql: &str) {
     node.execute(&json!([sql]).to_string());
 }
@@ -41,4 +43,19 @@ fn the_next_read_after_analyze_uses_the_new_statistics() {
     assert!(plan(&node).contains("by_owner"), "{}", plan(&node));
     execute(&node, "ANALYZE");
     assert!(plan(&node).contains("by_ticket"), "{}", plan(&node));
+}
+
+#[test]
+fn the_shell_runs_pragma_optimize_as_a_write() {
+    let (mut desk, node) = (Desk::new(), Node::start());
+    desk.connect(&node);
+    create_jobs(&node);
+    add_jobs(&node, 1000, "1, i");
+    desk.expect("rqsh --read-only -c 'PRAGMA optimize'", 3, "nothing was changed");
+    for script in ["PRAGMA optimize", "PRAGMA optimize(0x10002)", "BEGIN; PRAGMA optimize; COMMIT"]
+    {
+        execute(&node, "DROP TABLE IF EXISTS sqlite_stat1");
+        desk.ok(&format!("rqsh -c '{script}'"));
+        assert_eq!(node.value("SELECT count(*) FROM sqlite_stat1"), 2, "{script}");
+    }
 }

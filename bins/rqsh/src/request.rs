@@ -9,6 +9,7 @@ use rq_api::{
     results::stream::ResultEnd,
 };
 use rq_client::{Effect, Statement};
+use rq_sql::classify::{Kind, kind};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -56,7 +57,9 @@ impl Shell {
         if reads && may_write && done.ended.iter().any(is_refused) {
             done = self.send(false, &statements, self.params(level))?;
         }
-        if self.options.is_read_only && done.ended.iter().any(is_refused) {
+        // The read endpoint ignores this PRAGMA instead of refusing it.
+        let is_ignored = matches!(kind(&text), Kind::PragmaOptimize { .. });
+        if self.options.is_read_only && (is_ignored || done.ended.iter().any(is_refused)) {
             let message = "the shell is read-only (--read-only); nothing was changed";
             return Err(Failure::new(Exit::Sql, message));
         }

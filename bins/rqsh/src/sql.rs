@@ -24,6 +24,8 @@ pub(crate) fn effect(sql: &str) -> StatementEffect {
     let Some(first) = first_keyword(sql) else { return StatementEffect::MayWrite };
     match first.to_ascii_lowercase().as_str() {
         "select" | "values" | "explain" => StatementEffect::Reads,
+        // The read endpoint does not refuse this PRAGMA, but ignores it.
+        "pragma" if matches!(kind(sql), Kind::PragmaOptimize { .. }) => StatementEffect::Writes,
         "pragma" => StatementEffect::MayWrite,
         "with"
             if main_verb(sql)
@@ -263,6 +265,8 @@ mod tests {
             ("VALUES (1)", StatementEffect::Reads),
             ("EXPLAIN DELETE FROM t", StatementEffect::Reads),
             ("PRAGMA user_version = 3", StatementEffect::MayWrite),
+            ("PRAGMA optimize", StatementEffect::Writes),
+            ("pragma main.OPTIMIZE(0x10002);", StatementEffect::Writes),
             ("WITH a AS (DELETE) SELECT * FROM a", StatementEffect::Reads),
             ("WITH a AS (SELECT 1) INSERT INTO t SELECT * FROM a", StatementEffect::Writes),
             ("INSERT INTO t SELECT 1", StatementEffect::Writes),
