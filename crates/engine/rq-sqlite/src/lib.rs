@@ -177,7 +177,7 @@ pub use file::image::Image;
 pub use file::metadata::SmallFile;
 pub use file::page_set::PageSet;
 pub use file::skips::Skips;
-pub use file::state::StoredState;
+pub use file::state::{MaintenanceTimes, StoredState};
 pub use file::sums::{ChangedPage, Sums, canonical, lock_page};
 pub use ids::order::OrderViolation;
 pub use ids::{IdFloor, IdRange, reservations::IdReservations};

@@ -24,7 +24,7 @@ use crate::{
         Applied, Budget, Entry, EntryRequest, Maintenance, Mode, RequestOutcome, Settings,
         TimedOutcome,
     },
-    error::{SqliteError, local_error},
+    error::{LocalError, SqliteError, local_error},
     file::header::Mark,
     file::metadata::Rebuilt,
     memory,
@@ -47,6 +47,21 @@ enum VacuumOutcome {
 }
 
 impl Writer {
+    /// Updates the [`MaintenanceTimes`](crate::MaintenanceTimes) for an entry that has the leader's
+    /// clock. Only the first such entry, a `VACUUM` and an optimize write to the disk.
+    ///
+    /// # Errors
+    /// A local failure. The entry can still be applied.
+    pub fn record_maintenance_times(&self, entry: &Entry<'_>) -> Result<(), LocalError> {
+        let before = self.metadata.maintenance_times();
+        let after = before.after(&entry.operation, entry.clock_ms);
+        if after == before {
+            return Ok(());
+        }
+        let recorded = self.metadata.set_maintenance_times(after);
+        recorded.map_err(|error| local_error("recording the time of the maintenance", &error))
+    }
+
     /// Applies a maintenance entry. Returns one request with one result.
     pub(crate) fn apply_maintenance(
         &mut self,

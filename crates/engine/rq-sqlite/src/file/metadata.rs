@@ -32,7 +32,7 @@ use crate::{
     entry::MountState,
     error::OpenError,
     file::skips::Skips,
-    file::state::StoredState,
+    file::state::{MaintenanceTimes, StoredState},
     rules::{NEWEST_RULES, OLDEST_RULES},
 };
 
@@ -96,6 +96,12 @@ struct Content {
     /// See [`StoredState::forgotten_until_ms`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     forgotten_until_ms: Option<i64>,
+    /// See [`MaintenanceTimes::vacuum_ms`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    vacuum_ms: Option<i64>,
+    /// See [`MaintenanceTimes::optimize_ms`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    optimize_ms: Option<i64>,
     /// The record of a VACUUM entry, kept until its completion is durable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     vacuum: Option<Rebuilt>,
@@ -204,6 +210,7 @@ impl Metadata {
             mounts: range.mounts.clone(),
             skips: content.skips.up_to(index),
             forgotten_until_ms: content.forgotten_until_ms,
+            maintenance: content.maintenance_times(),
         })
     }
 
@@ -340,6 +347,7 @@ impl Metadata {
         self.change(|content| {
             content.file = file;
             content.forgotten_until_ms = content.forgotten_until_ms.max(state.forgotten_until_ms);
+            content.adopt_maintenance_times(state.maintenance);
             if !content.at(index).is_some_and(|known| known.has_same_values(&range)) {
                 content.stretches.retain(|known| known.from < index);
                 content.stretches.push(range);
@@ -369,6 +377,19 @@ impl Metadata {
         self.change(|content| {
             content.forgotten_until_ms = content.forgotten_until_ms.max(Some(until_ms));
         })
+    }
+
+    /// The times of the periodic maintenance.
+    pub(crate) fn maintenance_times(&self) -> MaintenanceTimes {
+        self.content().maintenance_times()
+    }
+
+    /// Records the times of the periodic maintenance.
+    ///
+    /// # Errors
+    /// The metadata cannot be written.
+    pub(crate) fn set_maintenance_times(&self, times: MaintenanceTimes) -> io::Result<()> {
+        self.change(|content| content.adopt_maintenance_times(times))
     }
 
     /// The record made before the last VACUUM.
@@ -439,6 +460,16 @@ impl Content {
     fn at(&self, index: u64) -> Option<&EntryRange> {
         self.stretches.iter().rev().find(|range| range.from <= index)
     }
+
+    fn maintenance_times(&self) -> MaintenanceTimes {
+        MaintenanceTimes { vacuum_ms: self.vacuum_ms, optimize_ms: self.optimize_ms }
+    }
+
+    /// Takes the times that are known. The snapshot of a node before 0.9.0 has none.
+    fn adopt_maintenance_times(&mut self, times: MaintenanceTimes) {
+        self.vacuum_ms = times.vacuum_ms.or(self.vacuum_ms);
+        self.optimize_ms = times.optimize_ms.or(self.optimize_ms);
+    }
 }
 
 impl Default for StoredState {
@@ -450,6 +481,7 @@ impl Default for StoredState {
             mounts: MountState::default(),
             skips: Skips::default(),
             forgotten_until_ms: None,
+            maintenance: MaintenanceTimes::default(),
         }
     }
 }

@@ -19,8 +19,7 @@ use rusqlite::Connection;
 
 use self::table::Table;
 use crate::{
-    entry::EntryId,
-    entry::MountState,
+    entry::{EntryId, Maintenance, MountState, Operation},
     error::{OpenError, SqliteError},
     file::header::Mark,
     file::metadata::Metadata,
@@ -45,6 +44,34 @@ pub struct StoredState {
     pub mounts: MountState,
     /// The time up to which the history of writes is forgotten. It may come from a later entry.
     pub forgotten_until_ms: Option<i64>,
+    /// The times of the periodic maintenance. They may come from a later entry.
+    pub maintenance: MaintenanceTimes,
+}
+
+/// The times from which the intervals of the periodic maintenance count, by the leader's clock in
+/// milliseconds since 1970. A time is `None` until the first entry with a clock is applied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MaintenanceTimes {
+    /// The time of the last `VACUUM`, or else of that first entry.
+    pub vacuum_ms: Option<i64>,
+    /// The time of the last `PRAGMA optimize`, or else of that first entry.
+    pub optimize_ms: Option<i64>,
+}
+
+impl MaintenanceTimes {
+    /// The times after an entry with this operation and this clock.
+    pub(crate) fn after(self, operation: &Operation<'_>, clock_ms: i64) -> Self {
+        let mut times = Self {
+            vacuum_ms: self.vacuum_ms.or(Some(clock_ms)),
+            optimize_ms: self.optimize_ms.or(Some(clock_ms)),
+        };
+        match operation {
+            Operation::Maintenance(Maintenance::Vacuum { .. }) => times.vacuum_ms = Some(clock_ms),
+            Operation::Maintenance(Maintenance::Optimize) => times.optimize_ms = Some(clock_ms),
+            _ => {}
+        }
+        times
+    }
 }
 
 /// Where a database file records its applied state.

@@ -28,6 +28,7 @@ use crate::{
     entry_context::EntryContext,
     error::{LocalError, SqliteError},
     file::metadata::Metadata,
+    file::state::MaintenanceTimes,
     file::written::Listeners,
     ids::reservations::IdReservations,
     options::Options,
@@ -248,6 +249,11 @@ impl Readers {
     /// The database's metadata.
     pub(crate) fn metadata(&self) -> &Metadata {
         &self.pool.metadata
+    }
+
+    /// The times from which the intervals of the periodic maintenance count.
+    pub fn maintenance_times(&self) -> MaintenanceTimes {
+        self.pool.metadata.maintenance_times()
     }
 
     /// The estimated memory that each connection needs for the schema.

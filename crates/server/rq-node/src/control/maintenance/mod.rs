@@ -2,6 +2,7 @@
 
 pub(crate) mod disk_watch;
 pub(crate) mod periodic;
+mod schedule;
 
 use std::sync::Arc;
 

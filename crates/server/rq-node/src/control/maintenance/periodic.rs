@@ -6,7 +6,7 @@
 //! | stop if the database or its WAL was removed | every [`CHECKPOINT_INTERVAL`] | the same thread |
 //! | free space, state of the log | every [`POLL_INTERVAL`] | another thread |
 //! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large for its limit or for the disk | a task |
-//! | VACUUM, optimize | `-auto-vacuum-int`, `-auto-optimize-int` | the same task, through the log |
+//! | VACUUM, optimize | `-auto-vacuum-int`, `-auto-optimize-int` (`schedule`) | the same task, through the log |
 //! | end of an upgrade | all members know newer rules than the database has | the same task, through the log |
 //!
 //! With inline execution there is no thread: the task does its work as well, in simulated time.
@@ -31,7 +31,7 @@ use crate::{
         options::{Limits, Snapshots},
         threads::PeriodicThread,
     },
-    control::maintenance::Maintainer,
+    control::maintenance::{Maintainer, schedule::Schedule},
     state_machine::{
         apply::unlogged::UnloggedMarker,
         engine::Engine,
@@ -144,8 +144,10 @@ impl DiskPoller {
 struct MaintenanceTask {
     snapshots: Snapshots,
     next_snapshot_check: tokio::time::Instant,
-    vacuum: Interval,
-    optimize: Interval,
+    vacuum: Schedule,
+    optimize: Schedule,
+    /// The last term in which this node was the leader, and when the task first noticed that.
+    leadership: Option<(u64, tokio::time::Instant)>,
     /// The size of an unpurgeable log, in bytes, at which the next warning is logged.
     next_warning_bytes: u64,
     /// The last entry that was logged as slow.
@@ -164,8 +166,9 @@ impl MaintenanceTask {
         Self {
             snapshots: maintainer.base.options.snapshots,
             next_snapshot_check: now + maintainer.base.options.snapshots.interval,
-            vacuum: Interval::new(maintainer.base.options.auto_vacuum_interval, now),
-            optimize: Interval::new(maintainer.base.options.auto_optimize_interval, now),
+            vacuum: Schedule::new(maintainer.base.options.auto_vacuum_interval),
+            optimize: Schedule::new(maintainer.base.options.auto_optimize_interval),
+            leadership: None,
             next_warning_bytes: 0,
             slow_entry: 0,
             unlogged: None,
@@ -271,13 +274,29 @@ impl MaintenanceTask {
         }
     }
 
-    async fn maintain_if_due(&mut self, maintainer: &Maintainer) {
-        if !maintainer.replication.consensus.leads() {
-            return;
+    /// How long this node has been the leader. `None` on a follower, and until the entries of earlier
+    /// leaders are applied, because one of them may be the last run of the maintenance.
+    fn tenure(&mut self, maintainer: &Maintainer) -> Option<Duration> {
+        let consensus = &maintainer.replication.consensus;
+        let term = consensus.term();
+        if !consensus.leads() || maintainer.state.progress.applied().term != term {
+            return None;
         }
+        self.leadership.take_if(|(known_term, _)| *known_term != term);
+        let (_, since) =
+            *self.leadership.get_or_insert_with(|| (term, tokio::time::Instant::now()));
+        Some(since.elapsed())
+    }
+
+    async fn maintain_if_due(&mut self, maintainer: &Maintainer) {
+        let Some(tenure) = self.tenure(maintainer) else { return };
+        let times = maintainer.state.engine.readers.maintenance_times();
+        let clock = &maintainer.base.environment.clock;
         let metrics = &maintainer.base.metrics;
         // A vacuum would make a new database count as non-empty, and no backup could be restored into it at startup.
-        if self.vacuum.is_due() && !maintainer.serving.loads.is_untouched().unwrap_or(false) {
+        if self.vacuum.take_due(times.vacuum_ms, tenure, &**clock)
+            && !maintainer.serving.loads.is_untouched().unwrap_or(false)
+        {
             let vacuum = Maintenance::Vacuum { page_size: None, auto_vacuum: None };
             match timed(maintainer, vacuum).await {
                 Ok(took) => {
@@ -291,7 +310,7 @@ impl MaintenanceTask {
                 }
             }
         }
-        if self.optimize.is_due() {
+        if self.optimize.take_due(times.optimize_ms, tenure, &**clock) {
             match timed(maintainer, Maintenance::Optimize).await {
                 Ok(took) => {
                     metrics.auto_optimizes.add(1);
@@ -437,26 +456,5 @@ impl Maintainer {
         let members = self.replication.consensus.members().into_iter();
         let lags = members.filter_map(|member| Some(applied.saturating_sub(member.matched?)));
         lags.filter(|lag| *lag <= CLOSE_ENTRIES).max().unwrap_or(0)
-    }
-}
-
-/// A timer for periodic work.
-struct Interval {
-    every: Duration,
-    next: tokio::time::Instant,
-}
-
-impl Interval {
-    fn new(every: Duration, now: tokio::time::Instant) -> Self {
-        Self { every, next: now + every }
-    }
-
-    fn is_due(&mut self) -> bool {
-        let now = tokio::time::Instant::now();
-        if self.every.is_zero() || now < self.next {
-            return false;
-        }
-        self.next = now + self.every;
-        true
     }
 }

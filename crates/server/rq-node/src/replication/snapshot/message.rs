@@ -8,7 +8,9 @@ use prost::{
     Message as _,
     encoding::{WireType, encode_key, encode_varint},
 };
-use rq_sqlite::{EntryId, MountState, OLDEST_RULES, Skips, StoredState, checksum_of_page};
+use rq_sqlite::{
+    EntryId, MaintenanceTimes, MountState, OLDEST_RULES, Skips, StoredState, checksum_of_page,
+};
 
 use super::{CHUNK_BYTES_MAX, RANGE_PAGES_MAX};
 
@@ -155,6 +157,12 @@ pub(super) struct Finish {
     mounts: Vec<u8>,
     #[prost(int64, optional, tag = "90")]
     forgotten_until_ms: Option<i64>,
+    /// See [`MaintenanceTimes::vacuum_ms`].
+    #[prost(int64, optional, tag = "100")]
+    vacuum_ms: Option<i64>,
+    /// See [`MaintenanceTimes::optimize_ms`].
+    #[prost(int64, optional, tag = "101")]
+    optimize_ms: Option<i64>,
     /// See [`Skips::indexes`].
     #[prost(uint64, repeated, tag = "40")]
     skipped: Vec<u64>,
@@ -324,6 +332,8 @@ impl Finish {
             mounts_version: state.mounts.version,
             mounts: state.mounts.bytes,
             forgotten_until_ms: state.forgotten_until_ms,
+            vacuum_ms: state.maintenance.vacuum_ms,
+            optimize_ms: state.maintenance.optimize_ms,
         }
     }
 
@@ -345,6 +355,10 @@ impl Finish {
             },
             rules: self.rules,
             forgotten_until_ms: self.forgotten_until_ms,
+            maintenance: MaintenanceTimes {
+                vacuum_ms: self.vacuum_ms,
+                optimize_ms: self.optimize_ms,
+            },
             mounts: MountState { version: self.mounts_version, bytes: self.mounts.clone() },
         }
     }

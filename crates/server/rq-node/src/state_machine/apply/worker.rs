@@ -294,6 +294,7 @@ impl Worker {
         faults: FaultPolicy,
         report: &mut dyn FnMut(ApplyEvent),
     ) -> Result<JobOutcome, String> {
+        self.record_maintenance_times(job);
         match self.admit(job) {
             Admission::Run => self.apply_one(job, &job.entry(), faults, report),
             Admission::Park(obstacle) => Ok(JobOutcome::Parked(obstacle)),
@@ -316,6 +317,16 @@ impl Worker {
                 }
                 Ok(JobOutcome::Applied(job.skipped(&error)))
             }
+        }
+    }
+
+    /// Follows the cluster's schedule of maintenance. An entry counts before it is applied, so that
+    /// a `VACUUM` that fails or is skipped is not repeated at once by the next leader.
+    fn record_maintenance_times(&self, job: &Job) {
+        let (Some(writer), Some(command)) = (&self.writer, job.command()) else { return };
+        // The schedule must not stop the applier. At worst, this node starts a run too early.
+        if let Err(error) = writer.record_maintenance_times(&command.entry(job.id)) {
+            tracing::debug!(component = "store", "{error}");
         }
     }
 

@@ -3,7 +3,7 @@
 use std::{
     fs,
     path::Path,
-    sync::mpsc,
+    sync::{Arc, mpsc},
     thread::{self, JoinHandle},
     time::Duration,
 };
@@ -14,12 +14,13 @@ use rq_sqlite::{Query, QueryEnd, QueryError, Readers};
 use tempfile::tempdir;
 
 use crate::{
-    Node, Request,
+    Environment, Node, Request,
     testing::simulator::{
         node::{
             TEST_TIMEOUT, done, number, open, options, simulated, simulated_runtime, wait_ready,
             with_parameters, write,
         },
+        seeded::SteadyClock,
         threads::use_threads,
     },
 };
@@ -213,7 +214,8 @@ fn maintenance_and_snapshots_happen_by_their_intervals_and_sizes() {
     busy.snapshots.interval = Duration::from_secs(5);
     busy.snapshots.wal_bytes = 1;
     simulated_runtime().block_on(async {
-        let node = Node::open_alone(busy, simulated(4)).await.unwrap();
+        let clock = Arc::new(SteadyClock(tokio::time::Instant::now()));
+        let node = Node::open_alone(busy, Environment { clock, ..simulated(4) }).await.unwrap();
         wait_ready(&node).await;
         done(&node, &["CREATE TABLE t (x)"]).await;
         tokio::time::sleep(Duration::from_secs(65)).await;

@@ -6,6 +6,16 @@ use rq_sync::lock;
 
 use crate::{Clock, Entropy};
 
+/// A wall clock that follows the simulated time, from this instant on.
+#[derive(Debug)]
+pub(crate) struct SteadyClock(pub(crate) tokio::time::Instant);
+
+impl Clock for SteadyClock {
+    fn now_ms(&self) -> i64 {
+        1_700_000_000_000 + i64::try_from(self.0.elapsed().as_millis()).unwrap()
+    }
+}
+
 /// Randomness and time from one seed, for simulations.
 #[derive(Debug)]
 pub(crate) struct Seeded {

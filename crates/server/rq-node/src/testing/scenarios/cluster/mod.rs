@@ -9,6 +9,7 @@ mod hot_rows;
 mod id_order;
 mod latency;
 mod loads;
+mod maintenance;
 mod membership;
 mod partitions;
 mod reads;
