@@ -93,6 +93,22 @@ void rq_unload_schema(sqlite3 *db){
   sqlite3ResetAllSchemasOfConnection(db);
 }
 
+/* Increments the schema version of the main database, as OP_SetCookie does. A write transaction must be open. */
+int rq_raise_schema_version(sqlite3 *db){
+  u32 version = 0;
+  int rc;
+  sqlite3_mutex_enter(db->mutex);
+  sqlite3BtreeGetMeta(db->aDb[0].pBt, BTREE_SCHEMA_VERSION, &version);
+  rc = sqlite3BtreeUpdateMeta(db->aDb[0].pBt, BTREE_SCHEMA_VERSION, version + 1);
+  if( rc==SQLITE_OK ){
+    /* Otherwise the statements that full-text tables run during the commit would reload the schema. */
+    db->aDb[0].pSchema->schema_cookie = (int)(version + 1);
+    db->mDbFlags |= DBFLAG_SchemaChange;
+  }
+  sqlite3_mutex_leave(db->mutex);
+  return rc;
+}
+
 /* Discards the columns that the connection has computed for its views. No statement may be running. */
 void rq_reset_views(sqlite3 *db){
   int i;

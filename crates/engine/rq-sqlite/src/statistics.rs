@@ -5,7 +5,10 @@
 
 #![expect(unsafe_code, reason = "calls functions of sqlite.c")]
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::{
+    ffi::c_int,
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+};
 
 use rq_sql::ValueRef;
 use rusqlite::{Connection, ffi};
@@ -14,6 +17,7 @@ use crate::{error::SqliteError, statement::prepared::PreparedStatement};
 
 unsafe extern "C" {
     fn rq_unload_schema(database: *mut ffi::sqlite3);
+    fn rq_raise_schema_version(database: *mut ffi::sqlite3) -> c_int;
 }
 
 const ALL_ROWS: &str =
@@ -51,4 +55,17 @@ pub(crate) fn unload(connection: &Connection) {
         // statements, as `PRAGMA writable_schema=RESET` does.
         unsafe { rq_unload_schema(database) };
     }
+}
+
+/// Increments the schema version, which makes every connection of every process load the schema and
+/// the statistics again. A write transaction must be open.
+pub(crate) fn raise_schema_version(writer: &Connection) -> Result<(), SqliteError> {
+    // SAFETY: the handle is used only for the next call while the connection is borrowed.
+    let database = unsafe { writer.handle() };
+    // SAFETY: the connection is alive and used by this thread, and a write transaction is open.
+    let code = unsafe { rq_raise_schema_version(database) };
+    if code == ffi::SQLITE_OK {
+        return Ok(());
+    }
+    Err(SqliteError { code, message: "the schema version cannot be written".to_owned() })
 }

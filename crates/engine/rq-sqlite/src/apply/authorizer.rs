@@ -450,6 +450,7 @@ fn describe_drop(context: &AuthContext<'_>, facts: &mut StatementFacts) {
 /// Records changes to the schema, or to the statistics that a connection caches with it.
 fn describe_schema(action: &AuthAction<'_>, facts: &mut StatementFacts) {
     facts.alters |= matches!(action, AuthAction::AlterTable { .. });
+    facts.analyzes |= matches!(action, AuthAction::Analyze { .. });
     facts.writes_schema_table |= writes_schema_table(action);
     if let AuthAction::AlterTable { table_name, .. }
     | AuthAction::DropTable { table_name }

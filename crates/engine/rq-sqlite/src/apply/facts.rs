@@ -29,6 +29,8 @@ pub(crate) struct StatementFacts {
     pub(crate) writes_schema_table: bool,
     /// The table that the statement creates, unless it is temporary.
     pub(crate) creates_table: Option<String>,
+    /// Whether the statement is an ANALYZE of at least one table.
+    pub(crate) analyzes: bool,
     /// Whether the statement alters a table.
     pub(crate) alters: bool,
     /// The table that the statement alters or drops.

@@ -9,6 +9,7 @@ mod schema;
 mod schema_size;
 mod settings;
 mod size;
+mod statistics;
 
 use std::{cell::RefCell, sync::Arc};
 
@@ -16,7 +17,9 @@ use rq_sql::SqlError;
 use rusqlite::{Connection, config::DbConfig};
 
 pub(crate) use self::{client_statement::InsertProbe, schema::OPTIMIZE_ANALYSIS_LIMIT};
-use self::{schema::connect_virtual_tables, schema_size::SchemaSize};
+use self::{
+    schema::connect_virtual_tables, schema_size::SchemaSize, statistics::StatisticsBaseline,
+};
 use crate::{
     apply::authorizer::Authorizer,
     apply::budget::{PageLimit, StepBudget},
@@ -61,6 +64,7 @@ pub(crate) struct WriterConnection {
     /// Tells the readers how much memory the schema takes.
     pub(crate) schema_gauge: Arc<SchemaGauge>,
     schema_size: SchemaSize,
+    statistics: StatisticsBaseline,
     /// This node's limit for the schema that a mount's commit or an undo leaves. Only the leader
     /// checks these, before it proposes them.
     pub(crate) proposed_schema_limit: Option<u64>,
@@ -176,6 +180,7 @@ impl WriterConnection {
             entry_context,
             schema_gauge,
             schema_size: SchemaSize::default(),
+            statistics: StatisticsBaseline::default(),
             proposed_schema_limit: None,
             is_undo_trial: false,
             ids: RefCell::new(ids),
@@ -218,6 +223,7 @@ impl WriterConnection {
             self.reload_schema()?;
         }
         run(&mut self.internal.begin)?;
+        self.reset_statistics_baseline();
         self.space.start(&self.connection)
     }
 

@@ -593,6 +593,7 @@ impl Writer {
             return Err(SqliteError::interrupted().into());
         }
         self.session.end_space_budget();
+        self.session.publish_statistics()?;
         if count > 0 {
             self.session.space.check_checkpoint_fits(self.connection())?;
         }

@@ -7,6 +7,7 @@ use rq_sqlite::{
     CancelFlag, Maintenance, NEWEST_RULES, Query, RULES_9, ReadLimits, SessionState,
     TransactionStep, Transcript,
 };
+use rusqlite::{Connection, OpenFlags};
 
 use crate::harness::{Engine, Item, Work, execute, transaction};
 
@@ -121,6 +122,46 @@ fn open_readers_follow_every_change_of_the_statistics() {
             let revert = "UPDATE sqlite_stat1 SET stat = iif(idx = 'by_a', '30 1', '30 30')";
             apply(&mut engine, rules, Work::Batch(vec![execute(&[revert])]));
             assert_readers_use(&mut engine, "by_a", &context);
+        }
+    }
+}
+
+/// Like an application on a mount, a connection of another program sees nothing but pages.
+fn open_application(engine: &Engine) -> Connection {
+    let path = engine.database_options().path;
+    Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap()
+}
+
+fn application_plan(application: &Connection) -> String {
+    // Unlike a query, EXPLAIN does not check whether the schema has changed.
+    application.query_row("SELECT count(*) FROM t", [], |_| Ok(())).unwrap();
+    application.query_row(&format!("EXPLAIN QUERY PLAN {QUERY}"), [], |row| row.get(3)).unwrap()
+}
+
+fn schema_version(application: &Connection) -> i64 {
+    application.pragma_query_value(None, "schema_version", |row| row.get(0)).unwrap()
+}
+
+#[test]
+fn from_rules_10_on_other_programs_notice_new_statistics_by_the_schema_version() {
+    for (rules, increment, index) in [(RULES_9, 0, "by_a"), (NEWEST_RULES, 1, "by_b")] {
+        for change in changes() {
+            let Change::Entry(work) = change else { continue };
+            let mut engine = with_outdated_statistics(rules);
+            let application = open_application(&engine);
+            let version = schema_version(&application);
+            assert!(application_plan(&application).contains("by_a"));
+
+            // The second run finds nothing to change.
+            for _ in 0..2 {
+                apply(&mut engine, rules, work.clone());
+                assert_eq!(schema_version(&application), version + increment, "{work:?}");
+            }
+            assert!(application_plan(&application).contains(index), "{work:?}, rules {rules}");
+
+            let failing = transaction(&["DELETE FROM sqlite_stat1", "gibberish"]);
+            engine.apply(&Item { rules, ..Item::requests(vec![failing]) });
+            assert_eq!(schema_version(&application), version + increment, "after a rollback");
         }
     }
 }

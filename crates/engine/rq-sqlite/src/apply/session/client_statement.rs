@@ -109,6 +109,9 @@ impl WriterConnection {
         if facts.uses_virtual_tables {
             self.warm_virtual_tables();
         }
+        if facts.analyzes || facts.schema == Schema::Statistics {
+            self.watch_statistics()?;
+        }
         let emptied = facts.deletes.as_deref().filter(|_| prepared.empties_table());
         if self.schema_is_stale {
             self.changes.history().forget_schema();

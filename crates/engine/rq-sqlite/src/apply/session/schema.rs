@@ -31,6 +31,7 @@ impl WriterConnection {
     pub(crate) fn optimize(&mut self) -> Result<(), SqliteError> {
         self.schema_size.invalidate();
         if self.rules >= PLAIN_SQL {
+            self.watch_statistics()?;
             self.schema_changed();
             return Ok(self.connection.execute_batch(OPTIMIZE)?);
         }
