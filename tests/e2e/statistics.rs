@@ -3,7 +3,7 @@
 use rq_tests::Node;
 use serde_json::json;
 
-use crate::desk::Desk;
+use crate::desk::{Desk, after};
 
 fn execute(node: &Node, sql: &str) {
     node.execute(&json!([sql]).to_string());
@@ -58,4 +58,40 @@ fn the_shell_runs_pragma_optimize_as_a_write() {
         desk.ok(&format!("rqsh -c '{script}'"));
         assert_eq!(node.value("SELECT count(*) FROM sqlite_stat1"), 2, "{script}");
     }
+}
+
+/// The output of `doctor`, which also reports that the node is not fit for production.
+fn doctor(desk: &Desk) -> String {
+    let (_, output) = desk.run("rqctl doctor");
+    assert!(!output.contains("not checked"), "{output}");
+    output
+}
+
+#[test]
+fn lint_and_doctor_name_large_tables_that_need_analyze() {
+    let (mut desk, node) = (Desk::new(), Node::start());
+    desk.connect(&node);
+    create_jobs(&node);
+    add_jobs(&node, 200, "i, 1");
+    assert_eq!(desk.ok("rqsh -c .lint"), "", "a small table needs no statistics");
+
+    add_jobs(&node, 19_800, "1, i");
+    let missing = r#"table "jobs" is large, and has an index without statistics"#;
+    let output = desk.expect("rqsh -c .lint", 8, missing);
+    assert!(doctor(&desk).contains(&format!("note      schema        {missing}")));
+    desk.ok(&format!("rqsh -c '{}'", after(&output, "statistics\n")));
+    assert_eq!(desk.ok("rqsh -c .lint"), "");
+
+    execute(&node, "DELETE FROM jobs WHERE id > 200");
+    let outdated = r#"table "jobs" has 200 rows, but its statistics say 20000 rows"#;
+    desk.expect("rqsh -c .lint", 8, outdated);
+    let output = doctor(&desk);
+    let (_, advice) = output.split_once(&format!("warning   schema        {outdated}")).unwrap();
+    desk.ok(after(advice, "→ "));
+    assert!(!doctor(&desk).contains("jobs"));
+
+    add_jobs(&node, 19_800, "1, i");
+    desk.expect("rqsh -c .lint", 8, "has 20000 rows, but its statistics say 200 rows");
+    execute(&node, "ANALYZE; CREATE INDEX by_both ON jobs (owner, ticket)");
+    desk.expect("rqsh -c .lint", 8, missing);
 }

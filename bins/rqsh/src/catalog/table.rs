@@ -92,7 +92,7 @@ commands! {
     Indexes "indexes" or "indices" or "di" ("[TABLE]") ArgumentKind::Table, "List the indexes";
     Fkey "fkey" ("[TABLE]") ArgumentKind::Table, "List the foreign keys";
     Refresh "refresh" ("") ArgumentKind::Nothing, "Reload the table and column names used for completion";
-    Lint "lint" ("") ArgumentKind::Nothing, "Find foreign keys without an index, and rows that violate a foreign key";
+    Lint "lint" ("") ArgumentKind::Nothing, "Find unindexed or violated foreign keys, and tables that need ANALYZE";
     Read "read" or "i" ("FILE | '|COMMAND'") ArgumentKind::File, "Run a script from a file or a program's output; within a script, the path may be relative to that script";
     At "at" ("LEVEL SQL") ArgumentKind::Sql, "Run one query at another read level, outside any open transaction";
     Explain "explain" ("[SQL]") ArgumentKind::Sql, "Show the query plan of a statement, or of the last one";

@@ -2,6 +2,7 @@
 
 use std::{io::Write as _, time::Duration};
 
+use rq_admin::statistics;
 use rq_api::{results::Cell, status::friendly_bytes};
 use rq_client::{Statement, Value};
 use rq_sql::{
@@ -207,15 +208,40 @@ pub(super) fn lint(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     let sql = "SELECT \"table\" || ': ' || count(*) || iif(count(*) = 1, ' row refers', ' rows refer') || ' to missing rows of ' || parent \
                FROM pragma_foreign_key_check GROUP BY \"table\", parent";
     rows.extend(read(shell, sql, &[])?);
-    print(shell, &first_column(&rows))?;
-    if rows.is_empty() {
+    let mut problems = first_column(&rows);
+    match lint_statistics(shell) {
+        Ok(found) => problems.push_str(&found),
+        // Some servers lack `dbstat`.
+        Err(failure) if failure.exit == Exit::Sql => {
+            warn(&format!("the statistics were not checked: {}", failure.message));
+        }
+        Err(failure) => return Err(failure),
+    }
+    print(shell, &problems)?;
+    if problems.is_empty() {
         if shell.invocation.is_interactive {
-            shell.say("all foreign keys are indexed, and no row violates one");
+            shell.say("no problems found");
         }
         Ok(())
     } else {
         Err(Failure::new(Exit::Invalid, ".lint found problems"))
     }
+}
+
+/// Describes the large tables whose statistics are missing or outdated. Reads only committed data,
+/// because a transaction that has written cannot use `dbstat`.
+fn lint_statistics(shell: &mut Shell) -> Result<String, Failure> {
+    let level = shell.options.level;
+    let mut committed = |sql: &str| shell.committed_rows(Statement::new(sql), level);
+    let has_statistics = !committed(statistics::HAS_STATISTICS)?.is_empty();
+    let survey = committed(&statistics::survey(has_statistics))?;
+    let mut text = String::new();
+    for suspect in statistics::suspects(&survey) {
+        if let Some(finding) = suspect.finding(&committed(&suspect.count_query())?) {
+            text.push_str(&format!("{}\n  {}\n", finding.description, finding.remedy));
+        }
+    }
+    Ok(text)
 }
 
 /// `.refresh`.

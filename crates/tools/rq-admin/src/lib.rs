@@ -10,6 +10,7 @@
 //! - [`rqlite`], [`cluster`]: the state of the cluster, which `rq-health` judges;
 //! - [`backup`]: finding, reading, writing and checking backups;
 //! - [`Context`], [`signals`]: connection, output, confirmation and interruption;
+//! - [`statistics`]: finding tables whose statistics are missing or outdated;
 //! - [`files`], [`unit_file`]: writing configuration files and systemd units;
 //! - [`cli`]: the argument types.
 
@@ -22,6 +23,7 @@ mod context;
 pub mod files;
 pub mod rqlite;
 pub mod signals;
+pub mod statistics;
 pub mod unit_file;
 
 pub use context::{Context, ShellSession};

@@ -43,7 +43,9 @@ pub async fn run(context: &Context, args: &Doctor) -> Result<(), Failure> {
         Err(failure) => Some(ReferenceBackup::not_compared(&failure)),
     });
     problems.extend(review::profile_without_store(&cluster, &context.settings()?));
-    problems.extend(schema::missing_parents(&client).await);
+    if !args.skip.contains(&Check::Schema) {
+        problems.extend(schema::review(&client).await);
+    }
     let findings = findings(&cluster, problems, args, Timestamp::now());
     let count = |severity| findings.iter().filter(|it| it.severity == severity).count();
     let summary = match (count(Severity::Critical), count(Severity::Warning)) {
