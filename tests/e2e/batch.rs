@@ -253,6 +253,24 @@ fn the_limit_on_steps_suggests_batches_which_then_find_rows_by_their_keys() {
 }
 
 #[test]
+fn an_index_build_that_exceeds_the_limit_on_steps_names_the_flag() {
+    let mut node = Node::start();
+    let desk = create_table(&node, KEYED, 10_000);
+    node.stop();
+    node.restart_with(&["-limit-write-steps=20000"]);
+    let (build, advice) = ("CREATE INDEX i ON t (n)", "(-limit-write-steps); if the work cannot");
+    desk.expect(&format!("rqsh -c '{build}'"), 3, advice);
+    let statements =
+        ["BEGIN", build].map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    let response = node.post("/v2/pipeline", json!({ "requests": statements }).to_string());
+    assert!(response.text().contains(advice), "in a transaction: {}", response.text());
+
+    node.stop();
+    node.restart_with(&["-limit-write-steps=2000000"]);
+    desk.ok(&format!("rqsh -c '{build}'"));
+}
+
+#[test]
 fn a_rehearsal_suggests_batches_and_a_held_lock() {
     let node = Node::builder().flags(["-limit-lock-hold=50ms"]).start();
     let desk = create_table(&node, KEYED, 100_000);

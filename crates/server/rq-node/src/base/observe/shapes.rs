@@ -95,17 +95,26 @@ pub(crate) struct Run {
 }
 
 impl Shape {
-    /// Suggests batches in the error of a write that has exceeded `-limit-write-steps`. The engine
-    /// cannot do that, because the apply rules fix its results.
+    /// Calls [`explain_step_limit`] for the error of a statement of this shape.
     pub(crate) fn add_advice(&self, error: &mut SqlError) {
-        if error.kind == ErrorKind::Budget
-            && StepsExceeded::matches(&error.message)
-            && statements(&self.sql).any(|statement| would_help(statement.text))
-        {
-            error.message += " (-limit-write-steps); run a large UPDATE or DELETE with rqctl batch, \
-                              or .batch in rqsh";
-        }
+        explain_step_limit(error, || {
+            statements(&self.sql).any(|statement| would_help(statement.text))
+        });
     }
+}
+
+/// Adds the flag and a remedy to the error of a write that has exceeded `-limit-write-steps`. The
+/// engine cannot do that, because the apply rules fix its results.
+pub(crate) fn explain_step_limit(error: &mut SqlError, can_run_in_batches: impl FnOnce() -> bool) {
+    if error.kind != ErrorKind::Budget || !StepsExceeded::matches(&error.message) {
+        return;
+    }
+    error.message += " (-limit-write-steps); ";
+    error.message += if can_run_in_batches() {
+        "run a large UPDATE or DELETE with rqctl batch, or .batch in rqsh"
+    } else {
+        "if the work cannot be split, raise that limit on all nodes"
+    };
 }
 
 impl Shapes {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use rq_security::Credentials;
-use rq_sql::ErrorKind;
+use rq_sql::{ErrorKind, Outcome};
 use rq_sqlite::{
     CancelFlag, Conflict, ConflictKind, DryRunError, EntryTransaction, LocalKind, StepResult,
     Writer, versioned_extensions,
@@ -28,7 +28,10 @@ use crate::{
     Error, Level, Request,
     base::{
         command::{Stamper, Work},
-        observe::{metrics::Metrics, shapes::Shape},
+        observe::{
+            metrics::Metrics,
+            shapes::{Shape, explain_step_limit},
+        },
     },
     serving::{
         read::{LongEntryPolicy, ROUND_TIMEOUT},
@@ -361,7 +364,12 @@ impl Transactions {
             DryRunError::Violation(error) => SessionError::Statement(StatementError::of(*error)),
             // In every other case of an interruption, nobody waits for the reply.
             DryRunError::Interrupted => error::aborted_by_operator(),
-            DryRunError::Aborted(error) => SessionError::Aborted(StatementError::of(*error)),
+            DryRunError::Aborted(mut result) => {
+                if let Outcome::Error(error) = &mut result.outcome {
+                    explain_step_limit(error, || false);
+                }
+                SessionError::Aborted(StatementError::of(*result))
+            }
             DryRunError::Local(fault) => {
                 self.state.engine.durability.record_failure(&fault);
                 match fault.kind {
