@@ -337,6 +337,11 @@ pub fn changes<'a>(
 pub fn is_identical(left: ValueRef<'_>, right: ValueRef<'_>) -> bool {
     match (left, right) {
         (ValueRef::Real(left), ValueRef::Real(right)) => left.to_bits() == right.to_bits(),
+        // Both sides of an inserted or deleted row are the same slice.
+        (ValueRef::Text(left), ValueRef::Text(right))
+        | (ValueRef::Blob(left), ValueRef::Blob(right)) => {
+            std::ptr::eq(left, right) || left == right
+        }
         _ => left == right,
     }
 }
@@ -347,6 +352,7 @@ pub(crate) fn encode_value(value: ValueRef<'_>, bytes: &mut Vec<u8>) {
 }
 
 /// Appends a value, except for the content of a text or BLOB, which is returned.
+#[inline]
 fn encode_value_header<'a>(value: ValueRef<'a>, bytes: &mut Vec<u8>) -> &'a [u8] {
     match value {
         ValueRef::Null => bytes.push(0),

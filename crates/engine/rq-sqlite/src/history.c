@@ -67,6 +67,94 @@ const void *rq_unterminated_text(sqlite3_value *value){
   return sqlite3_value_text(value);
 }
 
+/* As RawValue in apply/history/in_place.rs. */
+typedef struct {
+  int type;            /* As of sqlite3_value_type() */
+  int length;          /* Of a text or BLOB */
+  sqlite3_int64 bits;  /* Of an integer or a double */
+  const void *content; /* Of a text or BLOB */
+} RqValue;
+
+/* Describes a value without changing it. A text must be UTF-8, and a BLOB must not end in unexpanded zeros. */
+static void rq_describe_value(Mem *value, int is_real_column, RqValue *out){
+  *out = (RqValue){ .type = sqlite3_value_type(value) };
+  if( out->type==SQLITE_FLOAT || (out->type==SQLITE_INTEGER && is_real_column) ){
+    double real = sqlite3VdbeRealValue(value);
+    out->type = SQLITE_FLOAT;
+    memcpy(&out->bits, &real, sizeof(real));
+  }else if( out->type==SQLITE_INTEGER ){
+    out->bits = value->u.i;
+  }else if( out->type!=SQLITE_NULL ){
+    out->length = value->n;
+    out->content = value->z;
+  }
+}
+
+/* Describes at most `count` leading fields of a record, and returns their number; 0 if the record is malformed. */
+static int rq_describe_record(Table *table, const u8 *record, u32 size, int count, RqValue *out){
+  u32 header_size, position, offset;
+  int column;
+  if( size==0 ) return 0;
+  position = getVarint32(record, header_size);
+  if( header_size>size ) return 0;
+  offset = header_size;
+  for(column=0; column<count && position<header_size; column++){
+    u32 serial_type, length;
+    Mem value;
+    position += getVarint32(&record[position], serial_type);
+    length = sqlite3VdbeSerialTypeLen(serial_type);
+    if( position>header_size || length>size-offset ) return 0;
+    sqlite3VdbeSerialGet(&record[offset], serial_type, &value);
+    rq_describe_value(&value, table->aCol[column].affinity==SQLITE_AFF_REAL, &out[column]);
+    offset += length;
+  }
+  return column;
+}
+
+/* Describes at most `count` leading registers, and returns their number. */
+static int rq_describe_registers(Mem *registers, int count, RqValue *out){
+  int column;
+  for(column=0; column<count; column++){
+    Mem *value = &registers[column];
+    if( (value->flags & MEM_AffMask)==0 || (value->flags & MEM_Zero) ) break;
+    if( (value->flags & MEM_Str) && value->enc!=SQLITE_UTF8 ) break;
+    rq_describe_value(value, 0, &out[column]);
+  }
+  return column;
+}
+
+/* Describes the leading columns of the hook's row as sqlite3_preupdate_old() or sqlite3_preupdate_new() would return
+** them, but without copying the row. Returns their number, which is 0 for a row that is not simple enough. */
+int rq_read_in_place(sqlite3 *db, int is_new, int capacity, RqValue *out){
+  PreUpdate *change = db->pPreUpdate;
+  Table *table = change->pTab;
+  int count = MIN(capacity, MIN(table->nCol, change->pCsr->nField));
+  /* In other tables, the position of a column in the record differs from its number. */
+  if( !HasRowid(table) || (table->tabFlags & TF_HasVirtual) || table->aCol==0 || ENC(db)!=SQLITE_UTF8 ) return 0;
+  if( change->op==(is_new ? SQLITE_DELETE : SQLITE_INSERT) ) return 0;
+  if( !is_new ){
+    BtCursor *cursor = change->pCsr->uc.pCursor;
+    const u8 *record;
+    u32 size, size_on_page;
+    if( cursor->eState!=CURSOR_VALID ) return 0;
+    size = sqlite3BtreePayloadSize(cursor);
+    record = sqlite3BtreePayloadFetch(cursor, &size_on_page);
+    if( size>size_on_page ) return 0;
+    count = rq_describe_record(table, record, size, count, out);
+  }else if( change->op==SQLITE_UPDATE ){
+    count = rq_describe_registers(&change->v->aMem[change->iNewReg+1], count, out);
+  }else{
+    Mem *record = &change->v->aMem[change->iNewReg];
+    if( (record->flags & (MEM_Blob|MEM_Zero))!=MEM_Blob ) return 0;
+    count = rq_describe_record(table, (const u8*)record->z, (u32)record->n, count, out);
+  }
+  /* The record has NULL in place of the INTEGER PRIMARY KEY. */
+  if( table->iPKey>=0 && table->iPKey<count ){
+    out[table->iPKey] = (RqValue){ .type = SQLITE_INTEGER, .bits = is_new ? change->iKey2 : change->iKey1 };
+  }
+  return count;
+}
+
 /* As RawColumn in apply/history/catalog.rs. */
 typedef struct {
   const char *name;

@@ -19,14 +19,20 @@ use std::{
     },
 };
 
-use rq_history::row::{Operation, Side};
+use rq_history::row::{Operation, Side, is_identical};
 use rq_sql::{ChangeKind, ChangedTable, RowChange, Value, ValueRef, token};
 use rq_sync::lock;
 use rusqlite::{Connection, ffi};
 
 use crate::{
     apply::facts::StatementFacts,
-    apply::history::{HistoryRecorder, catalog::Catalog, pending::Mark, schema_watch::SchemaWatch},
+    apply::history::{
+        HistoryRecorder,
+        catalog::Catalog,
+        in_place::{EMPTY_BUFFER, RowInPlace},
+        pending::Mark,
+        schema_watch::SchemaWatch,
+    },
     error::SqliteError,
     memory,
     statement::prepared::PreparedStatement,
@@ -325,14 +331,31 @@ impl PreUpdateHook {
         if unsafe { rq_expand_zeros(database) } != ffi::SQLITE_OK {
             return history.fail();
         }
+        let mut old_values = EMPTY_BUFFER;
+        let mut new_values = EMPTY_BUFFER;
+        // SAFETY: called within the hook, for a row that is encoded before the hook returns.
+        let old_row = unsafe { RowInPlace::read(database, Side::Before, &mut old_values) };
+        // SAFETY: called within the hook, for a row that is encoded before the hook returns.
+        let new_row = unsafe { RowInPlace::read(database, Side::After, &mut new_values) };
         history.add_row(catalog, table, operation, |column, side| {
             let Some(column) = column else {
                 return Some(ValueRef::Integer(rowids[side as usize]));
             };
             let read: ReadValue =
                 if side == Side::Before { sqlite3_preupdate_old } else { sqlite3_preupdate_new };
-            // SAFETY: called within the hook, and the value is encoded before the hook returns.
-            unsafe { value(database, column, read) }
+            let row = if side == Side::Before { &old_row } else { &new_row };
+            let Some(in_place) = row.get(column) else {
+                // SAFETY: called within the hook, and the value is encoded before the hook returns.
+                return unsafe { value(database, column, read) };
+            };
+            // In a debug build, every test that writes compares the two ways of reading.
+            if cfg!(debug_assertions) {
+                // SAFETY: called within the hook, and the value is not kept.
+                let copy = unsafe { value(database, column, read) };
+                let is_same = copy.is_none_or(|copy| is_identical(copy, in_place));
+                debug_assert!(is_same, "SQLite reads {copy:?}, not {in_place:?}");
+            }
+            Some(in_place)
         });
     }
 

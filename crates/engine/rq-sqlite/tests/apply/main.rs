@@ -22,6 +22,7 @@ mod limits;
 mod memory;
 mod neighbours;
 mod pages;
+mod recorded_values;
 mod regexp;
 mod schema_limit;
 mod scripts;

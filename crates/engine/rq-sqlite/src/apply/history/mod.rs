@@ -3,6 +3,7 @@
 //! Recording never fails a statement. After a failure, the sink receives nothing for the entry, and so has a gap.
 
 pub(crate) mod catalog;
+pub(crate) mod in_place;
 pub(crate) mod pending;
 pub(crate) mod scan;
 pub(crate) mod schema_watch;
