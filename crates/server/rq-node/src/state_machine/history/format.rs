@@ -134,16 +134,25 @@ pub(super) fn write_chunk(
         header.add_payload(part);
         file.write_at(part, offset).map(|()| true)
     };
-    let mut encoder = zstd::Encoder::new(Vec::new(), COMPRESSION_LEVEL)?;
-    encoder.set_pledged_src_size(Some(length))?;
-    for part in slices.iter().flat_map(|slice| slice.chunks(STEP_BYTES)) {
-        encoder.write_all(part)?;
-        let compressed = encoder.get_mut();
-        if compressed.len() >= STEP_BYTES && !append_if_allowed(&std::mem::take(compressed))? {
-            return Ok(None);
+    let rest = match slices {
+        // The usual chunk. One call is a quarter faster than a stream, which copies its input.
+        [slice] if slice.len() <= 2 * STEP_BYTES => zstd::bulk::compress(slice, COMPRESSION_LEVEL)?,
+        _ => {
+            let mut encoder = zstd::Encoder::new(Vec::new(), COMPRESSION_LEVEL)?;
+            encoder.set_pledged_src_size(Some(length))?;
+            for part in slices.iter().flat_map(|slice| slice.chunks(STEP_BYTES)) {
+                encoder.write_all(part)?;
+                let compressed = encoder.get_mut();
+                if compressed.len() >= STEP_BYTES
+                    && !append_if_allowed(&std::mem::take(compressed))?
+                {
+                    return Ok(None);
+                }
+            }
+            encoder.finish()?
         }
-    }
-    if !append_if_allowed(&encoder.finish()?)? {
+    };
+    if !append_if_allowed(&rest)? {
         return Ok(None);
     }
     file.write_at(&header.encode()?, start)?;
