@@ -156,7 +156,8 @@ pub use copy::missing::{Missing, missing_in_schema, needs_extension};
 pub use copy::script::{ScriptError, run_script, run_script_within};
 pub use copy::stored_state::stored_state;
 pub use copy::survey::{
-    TableRows, check_file, checkpoint_file, count_rows, examine_file, list_definitions,
+    TableRows, check_file, checkpoint_file, count_rows, count_rows_of, examine_file,
+    list_definitions,
 };
 pub use corruption::CorruptionSigns;
 pub use database::interrupted::{FileIdMismatch, repair_interrupted_replacement};

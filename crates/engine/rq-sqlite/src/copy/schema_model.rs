@@ -1,5 +1,7 @@
 //! A schema without rows, in memory, on which SQLite judges whether views, triggers and foreign keys work.
 
+use std::collections::{BTreeSet, HashMap, HashSet};
+
 use rq_sql::{
     quote_identifier,
     schema::{ObjectKind, SchemaObject},
@@ -11,6 +13,64 @@ use crate::{
     copy::missing::{add_placeholder_collation, missing_function},
     error::SqliteError,
 };
+
+/// How many objects should share a model. SQLite scans the whole schema for each object that it
+/// creates, so the time to build a model grows with the square of its size.
+pub(super) const OBJECTS_PER_MODEL: usize = 64;
+
+/// Finds the part of a schema that a model needs for some objects.
+pub(super) struct SchemaIndex<'a> {
+    objects: Vec<&'a SchemaObject>,
+    /// The positions of each table or view and of its indexes and triggers, by its lowercase name.
+    positions: HashMap<String, Vec<usize>>,
+}
+
+impl<'a> SchemaIndex<'a> {
+    pub(super) fn new(schema: impl IntoIterator<Item = &'a SchemaObject>) -> Self {
+        let objects: Vec<_> = schema.into_iter().collect();
+        let mut positions = HashMap::<String, Vec<usize>>::new();
+        for (position, object) in objects.iter().enumerate() {
+            positions.entry(object.table.to_ascii_lowercase()).or_default().push(position);
+        }
+        // SQLite creates `sqlite_sequence` together with the first table that has a counter.
+        let first_counter = objects
+            .iter()
+            .position(|object| tokens(&object.sql).any(|token| token.is_word("AUTOINCREMENT")));
+        positions.insert("sqlite_sequence".to_owned(), Vec::from_iter(first_counter));
+        Self { objects, positions }
+    }
+
+    /// The objects that can affect [`SchemaModel::check`] of the `checked` ones, in the order of
+    /// the schema. Every word of a definition counts as a name, so there may be more.
+    pub(super) fn needed_by(&self, checked: &[&'a SchemaObject]) -> Vec<&'a SchemaObject> {
+        let mut pending = checked.to_vec();
+        let (mut names, mut needed) = (HashSet::new(), BTreeSet::new());
+        while let Some(user) = pending.pop() {
+            for name in tokens(&user.sql).filter_map(|token| token.name()) {
+                let name = name.to_ascii_lowercase();
+                let Some(positions) = self.positions.get(&name) else { continue };
+                if !names.insert(name) {
+                    continue;
+                }
+                needed.extend(positions.iter().copied());
+                let found = positions.iter().map(|position| self.objects[*position]);
+                pending.extend(found.filter(|object| uses_other_objects(object)));
+            }
+        }
+        needed.into_iter().map(|position| self.objects[position]).collect()
+    }
+}
+
+/// Whether a statement on this object in a model also needs the objects that its definition names.
+/// A model enforces no foreign keys, and has no triggers on its tables.
+fn uses_other_objects(object: &SchemaObject) -> bool {
+    match object.kind {
+        ObjectKind::View => true,
+        ObjectKind::Trigger => is_instead_of(&object.sql),
+        ObjectKind::Table => object.sql.starts_with("CREATE VIRTUAL"),
+        ObjectKind::Index => false,
+    }
+}
 
 /// A database with the objects that this process can create. Placeholders stand in for missing functions and collations.
 pub(super) struct SchemaModel(Connection);
@@ -140,4 +200,41 @@ impl SchemaModel {
 
 fn is_instead_of(trigger: &str) -> bool {
     tokens(trigger).take_while(|token| !token.is_word("ON")).any(|token| token.is_word("INSTEAD"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{definitions::read_definitions, testing::plain_connection};
+
+    #[test]
+    fn a_model_of_the_needed_objects_judges_like_one_of_the_whole_schema() {
+        let database = plain_connection();
+        let mut script = "CREATE TABLE t0(id INTEGER PRIMARY KEY AUTOINCREMENT);".to_owned();
+        for number in 1..100 {
+            let parent = number - 1;
+            script += &format!(
+                "CREATE TABLE t{number}(id INTEGER PRIMARY KEY, code, parent REFERENCES t{parent});"
+            );
+        }
+        script += "CREATE UNIQUE INDEX by_code ON t7(code);
+            CREATE TABLE keyed(code REFERENCES [T7](code));
+            CREATE TABLE unkeyed(code REFERENCES t8(code));
+            CREATE VIRTUAL TABLE search USING fts4(content='t9');
+            CREATE VIEW inner_view AS SELECT code FROM search;
+            CREATE VIEW outer_view AS SELECT * FROM Inner_View;
+            CREATE VIEW counters AS SELECT * FROM sqlite_sequence;
+            CREATE VIEW broken AS SELECT absent FROM t10;
+            CREATE TRIGGER redirect INSTEAD OF DELETE ON outer_view BEGIN DELETE FROM t11; END;
+            CREATE TRIGGER chained AFTER INSERT ON t12 BEGIN DELETE FROM outer_view; END;";
+        database.execute_batch(&script).unwrap();
+        let schema = read_definitions(&database).unwrap();
+        let (index, whole) = (SchemaIndex::new(&schema), SchemaModel::new(&schema).unwrap());
+        for object in &schema {
+            let needed = index.needed_by(&[object]);
+            assert!(needed.len() < 10, "{} needs {needed:?}", object.name);
+            let partial = SchemaModel::new(needed).unwrap();
+            assert_eq!(partial.check(object), whole.check(object), "{}", object.name);
+        }
+    }
 }

@@ -59,6 +59,21 @@ pub fn examine_file(path: &Path) -> Result<CheckReport, AdoptError> {
 /// # Errors
 /// The file cannot be read.
 pub fn count_rows(path: &Path) -> Result<Vec<TableRows>, AdoptError> {
+    count_rows_if(path, |_| true)
+}
+
+/// Lists all tables like [`count_rows`], but counts the rows only of those with these names.
+///
+/// # Errors
+/// The file cannot be read.
+pub fn count_rows_of(path: &Path, tables: &[String]) -> Result<Vec<TableRows>, AdoptError> {
+    count_rows_if(path, |name| tables.iter().any(|table| table.eq_ignore_ascii_case(name)))
+}
+
+fn count_rows_if(
+    path: &Path,
+    is_counted: impl Fn(&str) -> bool,
+) -> Result<Vec<TableRows>, AdoptError> {
     prepare_library()?;
     let connection = adopt::open(path)?;
     let list = || -> Result<Vec<String>, SqliteError> {
@@ -68,6 +83,9 @@ pub fn count_rows(path: &Path) -> Result<Vec<TableRows>, AdoptError> {
     };
     let names = list().map_err(|error| AdoptError::Sqlite(error.message))?;
     let count = |name: String| {
+        if !is_counted(&name) {
+            return (name, None);
+        }
         let rows = connection.query_row(&count_of(&name), [], |row| row.get::<_, i64>(0));
         (name, rows.ok().and_then(|rows| u64::try_from(rows).ok()))
     };
@@ -128,6 +146,8 @@ mod tests {
         let rows = |name: &str, rows| (name.to_owned(), Some(rows));
         let expected = [rows("f", 1), rows("sqliteish", 0), rows("t \"1", 2)];
         assert_eq!(count_rows(&path).unwrap(), expected);
+        let counted = count_rows_of(&path, &["F".to_owned()]).unwrap();
+        assert_eq!(counted[..2], [rows("f", 1), ("sqliteish".to_owned(), None)]);
 
         // Make one index entry point to a missing row.
         let mut bytes = fs::read(&path).unwrap();

@@ -8,7 +8,11 @@ use rq_sql::{
 };
 
 use super::restore::TableRestore;
-use crate::copy::{adopt::AdoptError, schema_model::SchemaModel, survey::list_definitions};
+use crate::copy::{
+    adopt::AdoptError,
+    schema_model::{OBJECTS_PER_MODEL, SchemaIndex, SchemaModel},
+    survey::list_definitions,
+};
 
 /// The effects of a [`TableRestore`] on the schema, as phrases for the operator.
 #[derive(Debug, Default)]
@@ -44,25 +48,38 @@ impl RestoreImpact {
         let dependents: Vec<_> = kept.iter().copied().filter(|it| uses_any(it, &changed)).collect();
         impact.dependents = dependents.iter().copied().map(describe).collect();
 
-        let model = |schema: Vec<&SchemaObject>| {
-            SchemaModel::new(schema).map_err(|error| AdoptError::Sqlite(error.message))
-        };
-        let result = model([&restored[..], &kept].concat())?;
+        let result = SchemaIndex::new([&restored[..], &kept].concat());
         for (objects, origin) in [(dependents, &restore.target_schema), (restored, &source)] {
-            let origin = model(origin.iter().collect())?;
-            for object in objects {
-                let (list, error) = match (origin.check(object), result.check(object)) {
-                    ([Ok(()), _], [Err(error), _]) | ([_, Ok(())], [_, Err(error)]) => {
-                        (&mut impact.broken, error)
-                    }
-                    (_, [Err(error), _]) => (&mut impact.unchecked, error),
-                    _ => continue,
-                };
-                list.push(format!("{} ({error})", describe(object)));
+            let origin = SchemaIndex::new(origin);
+            for group in objects.chunks(OBJECTS_PER_MODEL) {
+                impact.check(group, &model(&origin, group)?, &model(&result, group)?);
             }
         }
         Ok(impact)
     }
+
+    /// Records which objects fail in the `result` of the restore, and whether they worked in the
+    /// schema that they come from.
+    fn check(&mut self, objects: &[&SchemaObject], origin: &SchemaModel, result: &SchemaModel) {
+        for object in objects {
+            let (list, error) = match (origin.check(object), result.check(object)) {
+                ([Ok(()), _], [Err(error), _]) | ([_, Ok(())], [_, Err(error)]) => {
+                    (&mut self.broken, error)
+                }
+                (_, [Err(error), _]) => (&mut self.unchecked, error),
+                _ => continue,
+            };
+            list.push(format!("{} ({error})", describe(object)));
+        }
+    }
+}
+
+/// Builds a model in which these objects can be checked.
+fn model<'a>(
+    schema: &SchemaIndex<'a>,
+    objects: &[&'a SchemaObject],
+) -> Result<SchemaModel, AdoptError> {
+    SchemaModel::new(schema.needed_by(objects)).map_err(|error| AdoptError::Sqlite(error.message))
 }
 
 fn describe(SchemaObject { kind, name, .. }: &SchemaObject) -> String {

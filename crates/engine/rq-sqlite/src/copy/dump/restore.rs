@@ -17,7 +17,13 @@ use rq_sql::{
 };
 
 use super::{CHUNK_BYTES, Dump, DumpError, Table, open, text};
-use crate::copy::{schema_model::SchemaModel, survey::with_dependent_views};
+use crate::{
+    copy::{
+        schema_model::{OBJECTS_PER_MODEL, SchemaModel},
+        survey::with_dependent_views,
+    },
+    error::SqliteError,
+};
 
 /// The prefix under which a counter outlasts `DROP TABLE` in `sqlite_sequence`. No table can have such a name.
 const SAVED_COUNTER: &str = "sqlite_saved_";
@@ -137,13 +143,10 @@ impl TableRestore {
         writeln!(dump.out, "INSERT INTO sqlite_sequence VALUES({saved}, {counter});")?;
         // The counter of a dropped table is lost, but other tables may still refer to its later rows.
         if self.target_name(table) == table && !self.replaces_counter(table) {
-            let kept = self.target_schema.iter().filter(|object| {
-                !self.tables.iter().any(|table| table.eq_ignore_ascii_case(&object.name))
-            });
-            let references = SchemaModel::new(kept).and_then(|model| model.references(table, &key));
-            for reference in references.map_err(|error| {
+            let references = self.references(table, &key).map_err(|error| {
                 error.into_open_error(Path::new(table), "listing the foreign keys")
-            })? {
+            })?;
+            for reference in references {
                 let [child, column] = reference.map(|it| quote_identifier(&it));
                 let id = format!("CAST({child}.{column} AS INTEGER)");
                 writeln!(
@@ -157,6 +160,23 @@ impl TableRestore {
             "INSERT INTO sqlite_sequence SELECT {name}, max(CAST(seq AS INTEGER)) FROM sqlite_sequence WHERE name = {saved};"
         )?;
         Ok(writeln!(dump.out, "DELETE FROM sqlite_sequence WHERE name = {saved};")?)
+    }
+
+    /// The tables and columns of the target that refer to the primary key `key` of `parent`, and
+    /// are not restored.
+    fn references(&self, parent: &str, key: &str) -> Result<Vec<[String; 2]>, SqliteError> {
+        let may_refer = |object: &&SchemaObject| {
+            object.kind == ObjectKind::Table
+                && !self.tables.iter().any(|table| table.eq_ignore_ascii_case(&object.name))
+                && tokens(&object.sql)
+                    .any(|token| token.name().is_some_and(|name| name.eq_ignore_ascii_case(parent)))
+        };
+        let children: Vec<_> = self.target_schema.iter().filter(may_refer).collect();
+        let mut references = Vec::new();
+        for group in children.chunks(OBJECTS_PER_MODEL) {
+            references.extend(SchemaModel::new(group.iter().copied())?.references(parent, key)?);
+        }
+        Ok(references)
     }
 
     /// Writes the indexes and triggers of a table in the order of their creation, which decides the order of firing.

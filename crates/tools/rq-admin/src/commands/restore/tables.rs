@@ -206,7 +206,7 @@ async fn select(
             format!("{name} already exists; choose another name for --as"),
         ));
     }
-    let available = rq_sqlite::count_rows(&database)
+    let available = rq_sqlite::count_rows_of(&database, &from.tables)
         .map_err(|error| Failure::new(Exit::Invalid, format!("{source}: {error}")))?;
     if let Some(name) = from
         .tables
