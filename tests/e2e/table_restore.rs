@@ -240,3 +240,19 @@ fn a_virtual_table_without_storage_becomes_visible() {
     assert_ne!(node.value("PRAGMA schema_version"), version);
     desk.expect("rqsh -c 'SELECT term FROM words'", 0, "hello");
 }
+
+#[test]
+fn a_dump_matches_the_names_of_tables_as_sqlite_does() {
+    let (desk, node) = backed_up(
+        "CREATE TABLE Settings(x); INSERT INTO settings VALUES('dark'); CREATE TABLE other(x);
+         CREATE VIRTUAL TABLE Docs USING fts5(body); INSERT INTO docs VALUES('hello')",
+    );
+    for dump in [
+        node.get("/db/backup?fmt=sql&tables=settings,DOCS").text(),
+        desk.ok("rqctl backup create - --format sql --tables settings,DOCS"),
+        desk.ok("rqsh -c '.dump - settings DOCS'"),
+    ] {
+        assert!(dump.contains("'dark'") && dump.contains("'hello'"), "{dump}");
+        assert!(!dump.contains("TABLE other"), "{dump}");
+    }
+}

@@ -195,10 +195,9 @@ pub(super) fn dump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
 }
 
 fn print_dump(shell: &mut Shell, tables: &[String]) -> Result<(), Failure> {
-    let params =
-        Params { backup_format: BackupFormat::Sql, tables: tables.to_vec(), ..Params::default() };
     let client = shell.connection.client().with_total_limit(None);
-    shell.connection.wait(commands::backup::find_tables(&client, tables))?;
+    let tables = shell.connection.wait(commands::backup::find_tables(&client, tables))?;
+    let params = Params { backup_format: BackupFormat::Sql, tables, ..Params::default() };
     let mut copy = shell.connection.wait(client.backup(&params))?;
     let mut text = Vec::new();
     while let Some(chunk) =

@@ -261,7 +261,7 @@ fn selected_tables_include_their_dependent_objects() {
                CREATE TRIGGER of_v INSTEAD OF INSERT ON V BEGIN SELECT 1; END; \
                ANALYZE; PRAGMA user_version = 3;";
     let source = SourceFile::with(&format!("{sql}{VIRTUAL}"));
-    let text = source.dump(Some(&["a", "page", "B", "missing"]));
+    let text = source.dump(Some(&["A", "Page", "missing"]));
     let mut engine = Engine::new();
     engine.execute(&[
         "CREATE TABLE b (id INTEGER PRIMARY KEY AUTOINCREMENT)",

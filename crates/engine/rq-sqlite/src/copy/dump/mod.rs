@@ -166,8 +166,7 @@ impl<W: Write> Dump<'_, W> {
         let mut tables = self.tables()?;
         self.keeps_rowids |= tables.iter().any(|table| table.is_virtual);
         if let Some(names) = names {
-            let chosen = self.with_shadow_tables(names)?;
-            tables.retain(|table| chosen.contains(&table.name));
+            tables = self.named_tables(names)?;
         }
         self.out.write_all(b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")?;
         let has_virtual = tables.iter().any(|table| table.is_virtual);
@@ -205,20 +204,23 @@ impl<W: Write> Dump<'_, W> {
         Ok(tables)
     }
 
-    /// The given table names, plus the shadow tables of any virtual tables among them.
-    fn with_shadow_tables(&self, names: &[String]) -> Result<HashSet<String>, DumpError> {
-        let mut chosen: HashSet<String> = names.iter().cloned().collect();
+    /// The tables with these names, and the shadow tables of any virtual tables among them. As in
+    /// SQL, the case of ASCII letters does not matter.
+    fn named_tables(&self, names: &[String]) -> Result<Vec<Table>, DumpError> {
+        let names: HashSet<_> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
+        let mut chosen = names.clone();
         let sql = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow'";
         self.each_row(sql, &[], "the schema", |row| {
-            let name = text(row, 0, 0)?;
+            let name = text(row, 0, 0)?.to_ascii_lowercase();
             // SQLite's own rule: the virtual table's name, an underscore, and a word without one.
-            let owner = name.rsplit_once('_').map_or("", |(owner, _)| owner);
-            if names.iter().any(|name| name == owner) {
+            if name.rsplit_once('_').is_some_and(|(owner, _)| names.contains(owner)) {
                 chosen.insert(name);
             }
             Ok(())
         })?;
-        Ok(chosen)
+        let mut tables = self.tables()?;
+        tables.retain(|table| chosen.contains(&table.name.to_ascii_lowercase()));
+        Ok(tables)
     }
 
     fn table(&mut self, table: &Table) -> Result<(), DumpError> {

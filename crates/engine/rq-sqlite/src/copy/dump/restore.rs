@@ -55,9 +55,7 @@ impl TableRestore {
             out: BufWriter::with_capacity(CHUNK_BYTES, out),
             keeps_rowids: true,
         };
-        let names = dump.with_shadow_tables(&self.tables)?;
-        let mut tables = dump.tables()?;
-        tables.retain(|table| names.contains(&table.name));
+        let tables = dump.named_tables(&self.tables)?;
         dump.out.write_all(b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")?;
         // The script reads the current counters itself, because rows may be inserted until it runs.
         for table in

@@ -259,10 +259,11 @@ async fn attempt(
     let path = destination(args, time)?;
     let opening = async {
         client.prefer_ready_host().await;
-        find_tables(client, &args.tables).await?;
-        BackupOutput::open(&path, args.force).await
+        let tables = find_tables(client, &args.tables).await?;
+        Ok((tables, BackupOutput::open(&path, args.force).await?))
     };
-    let mut target = unless_stopped(opening, "no backup was made").await?;
+    let (tables, mut target) = unless_stopped(opening, "no backup was made").await?;
+    let params = &Params { tables, ..params.clone() };
     let copying = Box::pin(async {
         // Only a backup that exists before the download is certain to be earlier.
         let earlier = catalog::list_beside(&path).await;
@@ -431,13 +432,14 @@ async fn check_dump(context: &Context, file: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Checks that the tables to dump exist: servers silently skip unknown ones.
+/// Checks that the tables to dump exist, and returns their names as the schema spells them. Servers
+/// silently skip unknown names, and before 0.9.0 also names that differ in case.
 ///
 /// # Errors
 /// A table does not exist.
-pub async fn find_tables(client: &Client, wanted: &[String]) -> Result<(), Failure> {
+pub async fn find_tables(client: &Client, wanted: &[String]) -> Result<Vec<String>, Failure> {
     if wanted.is_empty() {
-        return Ok(());
+        return Ok(Vec::new());
     }
     let received = client.query(&[Statement::new(LIST_TABLES)], &Params::default()).await;
     let rows = match received.map_err(Failure::from).and_then(first_rows) {
@@ -446,19 +448,21 @@ pub async fn find_tables(client: &Client, wanted: &[String]) -> Result<(), Failu
             warn(
                 "the table names cannot be checked without the query permission; a misspelled table is left out",
             );
-            return Ok(());
+            return Ok(wanted.to_vec());
         }
         // Let the backup request report the error.
-        Err(_) => return Ok(()),
+        Err(_) => return Ok(wanted.to_vec()),
     };
     let names = first_column_texts(rows);
-    match wanted.iter().find(|name| !names.contains(name)) {
-        None => Ok(()),
-        Some(name) => {
+    let mut found = Vec::new();
+    for name in wanted {
+        let Some(table) = names.iter().find(|table| table.eq_ignore_ascii_case(name)) else {
             let message = format!("no table named {name}; the tables are: {}", names.join(", "));
-            Err(Failure::new(Exit::NotFound, message))
-        }
+            return Err(Failure::new(Exit::NotFound, message));
+        };
+        found.push(table.clone());
     }
+    Ok(found)
 }
 
 /// Moves the backup to its final name, and writes its manifest.
