@@ -256,3 +256,61 @@ fn a_dump_matches_the_names_of_tables_as_sqlite_does() {
         assert!(!dump.contains("TABLE other"), "{dump}");
     }
 }
+
+/// A table of one row, beside one of two megabytes.
+const SETTINGS_AND_FILES: &str = "
+    CREATE TABLE Settings(x); INSERT INTO settings(rowid, x) VALUES(7, 'good');
+    CREATE TABLE files AS SELECT randomblob(2000000) AS body";
+
+#[test]
+fn only_the_replaced_tables_are_saved_for_the_undo() {
+    let (desk, node) = backed_up(&format!("{SETTINGS_AND_FILES}; {SCHEMA}"));
+    let change = "UPDATE settings SET rowid = 70, x = 'bad'; INSERT INTO docs VALUES('late');
+        INSERT INTO orders(note) VALUES('fig'), ('kiwi'); DELETE FROM orders WHERE note = 'kiwi';
+        CREATE INDEX by_x ON settings(x)";
+    node.execute(&json!([change]).to_string());
+    let state = || {
+        [
+            "SELECT name, sql FROM sqlite_schema ORDER BY name",
+            "SELECT rowid, x FROM settings",
+            "SELECT id, note FROM orders",
+            "SELECT * FROM sqlite_sequence",
+            "SELECT rowid FROM docs('late')",
+            "SELECT rowid FROM search('fig')",
+        ]
+        .map(|sql| node.rows(sql))
+    };
+    let before = state();
+    let tables = "--table settings --table orders --table docs";
+    let output = desk.ok(&format!("rqctl restore run before.db {tables} --confirm 1"));
+    assert_eq!(node.value("SELECT x FROM settings"), "good");
+    let saved = after(&output, "is kept in ");
+    let dump = std::fs::read_to_string(saved).unwrap();
+    assert!(dump.len() < 100_000 && !dump.contains("TABLE files"), "{output}");
+
+    // The dump says that it is partial, with or without its manifest.
+    desk.ok(&format!("cp {saved} bare.sql"));
+    for source in [saved, "bare.sql"] {
+        desk.expect(&format!("rqctl restore run {source} --confirm 1"), 11, "only some tables");
+        desk.expect(&format!("rqctl boot {source} --confirm 1"), 8, "a whole database");
+    }
+    desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
+    assert_eq!(state(), before);
+    assert_eq!(node.value("SELECT count(*) FROM files"), 1);
+}
+
+#[test]
+fn a_table_that_its_dump_cannot_restore_is_saved_with_the_whole_database() {
+    let (desk, node) = backed_up(
+        "CREATE TABLE [a,b](x); CREATE TABLE a(x); CREATE TABLE posts(id INTEGER PRIMARY KEY, body);
+         CREATE VIRTUAL TABLE search USING fts5(body, content=posts, content_rowid=id)",
+    );
+    node.execute(r#"["INSERT INTO [a,b] VALUES(1)"]"#);
+    // A list of names cannot express the first, and the second is unreadable without `posts`.
+    for table in ["a,b", "search"] {
+        let restore = format!("rqctl restore run before.db --table {table} --confirm 1");
+        let output = desk.expect(&restore, 0, "backing up the whole database");
+        desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
+        assert_eq!(node.value("SELECT count(*) FROM [a,b]"), 1);
+    }
+}

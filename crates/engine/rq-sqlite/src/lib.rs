@@ -148,7 +148,9 @@ pub use copy::diff::{
     BrokenObject, Comparison, Damage, DiffError, Difference, LostValues, LoweredCounter,
     SchemaChange, ValueChange, Violation,
 };
-pub use copy::dump::{DumpError, RestoreImpact, TableRestore, dump, dump_pages};
+pub use copy::dump::{
+    DumpError, RestoreImpact, TableRestore, dump, dump_pages, extract_tables, extracted_tables,
+};
 pub use copy::exclude::{ExcludeError, exclude};
 pub use copy::export::{Export, ExportError, Journal};
 pub use copy::integrity::CheckReport;

@@ -33,6 +33,9 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
             return error::failed(Code::InvalidRequest, "invalid backup format");
         }
     };
+    if params.extract && (params.backup_format != BackupFormat::Sql || params.tables.is_empty()) {
+        return error::bad_request("extract requires fmt=sql and tables");
+    }
     let node = match call.service.node() {
         Ok(node) => node,
         Err(error) => return error::text_reply(call, &error, ""),
@@ -44,7 +47,12 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
         return error::overloaded("too much memory is in use for other backups; try again later");
     };
     let made = loop {
-        match node.backup(form, params.noleader, call.timeout()).await {
+        let attempt = if params.extract {
+            node.backup_for_extract(params.noleader, call.timeout()).await
+        } else {
+            node.backup(form, params.noleader, call.timeout()).await
+        };
+        match attempt {
             // Only a timeout that the client has chosen ends the wait for a long write.
             Err(CopyError::Node(Error::BehindLongWrite { .. }))
                 if params.timeout == params::TIMEOUT => {}
@@ -75,6 +83,7 @@ async fn send(
 ) -> Reply {
     let params = &call.params;
     let content = match params.backup_format {
+        BackupFormat::Sql if params.extract => Content::Extract(params.tables.clone()),
         BackupFormat::Sql => Content::Sql(params.tables.clone()),
         BackupFormat::Binary | BackupFormat::Delete => Content::File,
     };

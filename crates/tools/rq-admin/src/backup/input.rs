@@ -62,7 +62,7 @@ pub(crate) struct BackupInput {
 pub(crate) enum Coverage {
     /// The source is a SQLite file, or a dump that is not known to be partial.
     Database,
-    /// The source's manifest says that only these tables were dumped.
+    /// The source's manifest or first line says that only these tables were dumped.
     Tables(Vec<String>),
     /// The source is a script that may depend on the current data.
     Unknown,
@@ -70,7 +70,9 @@ pub(crate) enum Coverage {
 
 impl Coverage {
     fn of(head: &[u8]) -> Self {
-        if head.starts_with(SQLITE_MAGIC) || rq_backup::is_sql_dump(head) {
+        if let Some(tables) = rq_sqlite::extracted_tables(head) {
+            Self::Tables(tables)
+        } else if head.starts_with(SQLITE_MAGIC) || rq_backup::is_sql_dump(head) {
             Self::Database
         } else {
             Self::Unknown

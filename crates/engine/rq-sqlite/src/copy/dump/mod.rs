@@ -30,6 +30,7 @@
 //! table can be restored into its original database. Statistics, `user_version` and `application_id` belong to the
 //! database as a whole and are omitted.
 
+mod extract;
 mod impact;
 mod restore;
 
@@ -51,7 +52,11 @@ use rusqlite::{
 use thiserror::Error;
 
 pub(super) use self::restore::content_table;
-pub use self::{impact::RestoreImpact, restore::TableRestore};
+pub use self::{
+    extract::{extract_tables, extracted_tables},
+    impact::RestoreImpact,
+    restore::TableRestore,
+};
 use crate::{
     connection::{Access, VfsConnection, open_copy, open_copy_through},
     error::{LocalError, OpenError, SqliteError},
@@ -108,9 +113,7 @@ pub fn dump_pages(
     tables: Option<&[String]>,
     out: &mut dyn Write,
 ) -> Result<(), DumpError> {
-    prepare_library()?;
-    let mut connection = open_copy_through(name, Access::Immutable, Some(pages))
-        .map_err(|error| error.into_open_error(name, "opening the database for an SQL dump"))?;
+    let mut connection = open_pages(pages, name)?;
     write_dump(&mut connection, tables, out)
 }
 
@@ -144,6 +147,12 @@ fn open(copy: &Path) -> Result<VfsConnection, OpenError> {
     prepare_library()?;
     open_copy(copy, Access::Immutable)
         .map_err(|error| error.into_open_error(copy, "opening the database for an SQL dump"))
+}
+
+fn open_pages(pages: Arc<dyn PageSource>, name: &Path) -> Result<VfsConnection, OpenError> {
+    prepare_library()?;
+    open_copy_through(name, Access::Immutable, Some(pages))
+        .map_err(|error| error.into_open_error(name, "opening the database for an SQL dump"))
 }
 
 /// A table's entry in the schema.
@@ -339,9 +348,10 @@ impl<W: Write> Dump<'_, W> {
     /// fire. With `tables`, writes only what can be created with these.
     fn definitions(&mut self, tables: Option<&Vec<Table>>) -> Result<(), DumpError> {
         let sql = "SELECT name, sql, \
-                   EXISTS (SELECT 1 FROM sqlite_schema AS view WHERE type = 'view' AND name = definition.tbl_name COLLATE NOCASE), \
-                   tbl_name FROM sqlite_schema AS definition \
+                   tbl_name COLLATE NOCASE IN (SELECT name FROM sqlite_schema WHERE type = 'view'), \
+                   tbl_name FROM sqlite_schema \
                    WHERE type IN ('index', 'view', 'trigger') AND sql IS NOT NULL ORDER BY type = 'trigger', rowid";
+        let all = self.tables()?;
         let mut rows = prepare(self.connection, sql, "the schema")?;
         while step(&mut rows, "the schema")? {
             let table = text(&rows, 3, 0)?;
@@ -351,7 +361,9 @@ impl<W: Write> Dump<'_, W> {
             };
             if tables.is_none_or(is_chosen) {
                 self.statement(&text(&rows, 1, 0)?)?;
-            } else if is_of_view && self.reads_only(&table, tables.map_or(&[], Vec::as_slice))? {
+            } else if is_of_view
+                && self.reads_only(&table, tables.map_or(&[], Vec::as_slice), &all)?
+            {
                 // SQLite normalizes the start of these two statements to exactly this form.
                 let sql = text(&rows, 1, 0)?;
                 let begin = ["CREATE VIEW ", "CREATE TRIGGER "]
@@ -365,8 +377,14 @@ impl<W: Write> Dump<'_, W> {
         Ok(())
     }
 
-    /// Whether a view reads no table other than these. False if it cannot be compiled, which leaves that unknown.
-    fn reads_only(&mut self, view: &str, chosen: &[Table]) -> Result<bool, DumpError> {
+    /// Whether a view reads no table of `all` other than the `chosen` ones. False if it cannot be
+    /// compiled, which leaves that unknown.
+    fn reads_only(
+        &mut self,
+        view: &str,
+        chosen: &[Table],
+        all: &[Table],
+    ) -> Result<bool, DumpError> {
         let (sender, read) = mpsc::channel();
         let record = move |context: AuthContext<'_>| {
             if let AuthAction::Read { table_name, .. } = context.action {
@@ -384,8 +402,7 @@ impl<W: Write> Dump<'_, W> {
         let is_in = |tables: &[Table], name: &str| {
             tables.iter().any(|it| it.name.eq_ignore_ascii_case(name))
         };
-        let all = self.tables()?;
-        Ok(is_valid && read.try_iter().all(|name| is_in(chosen, &name) || !is_in(&all, &name)))
+        Ok(is_valid && read.try_iter().all(|name| is_in(chosen, &name) || !is_in(all, &name)))
     }
 
     /// Writes `user_version` and `application_id`.

@@ -34,6 +34,24 @@ impl Node {
         }
     }
 
+    /// Like [`Self::backup`], but reads nothing yet. The result can be written only as
+    /// [`Content::Extract`](crate::Content::Extract).
+    ///
+    /// # Errors
+    /// See [`CopyError`].
+    pub async fn backup_for_extract(
+        &self,
+        own: bool,
+        timeout: Duration,
+    ) -> Result<Backup, CopyError> {
+        let own = own || self.is_stalled_leader(timeout).await?;
+        let inner = self.inner();
+        inner.check_has_initial_database()?;
+        let prepared = inner.serving.reads.prepare_copy(own, timeout).await;
+        prepared.map_err(|error| inner.serving.transactions.explain_timeout(error))?;
+        inner.serving.reads.state.copier.unread_backup().await
+    }
+
     /// Whether this node is the confirmed leader but cannot apply entries. It would wait in vain to catch up, and has no
     /// need to: the leader acknowledges a write only after applying it.
     async fn is_stalled_leader(&self, timeout: Duration) -> Result<bool, Error> {

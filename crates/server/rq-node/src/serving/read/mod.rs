@@ -459,19 +459,30 @@ impl Reads {
         own: bool,
         wait_timeout: Duration,
     ) -> Result<DatabaseCopy, CopyError> {
-        self.state.progress.check_open()?;
-        self.base.options.check_own_database()?;
-        if !own && self.state.progress.is_outvoted() {
-            return Err(Error::NotReady.into());
-        }
-        if !own {
-            self.sync(wait_timeout).await?;
-        }
+        self.prepare_copy(own, wait_timeout).await?;
         let copier = self.state.copier.clone();
         if self.base.environment.execution == Execution::Inline {
             return copier.make(form);
         }
         copier.make_in_background(form, &self.state.progress).await
+    }
+
+    /// Checks that the database may be copied. Unless the node's `own` data is wanted, waits until
+    /// the database has all acknowledged writes.
+    pub(crate) async fn prepare_copy(
+        &self,
+        own: bool,
+        wait_timeout: Duration,
+    ) -> Result<(), Error> {
+        self.state.progress.check_open()?;
+        self.base.options.check_own_database()?;
+        if !own && self.state.progress.is_outvoted() {
+            return Err(Error::NotReady);
+        }
+        if !own {
+            self.sync(wait_timeout).await?;
+        }
+        Ok(())
     }
 }
 

@@ -1,4 +1,6 @@
 //! Backups that are sent to a recipient: from a local copy, or from the live database if the disk has no space for one.
+//! An extract of some tables is always read from the live database, so that its cost does not depend
+//! on the other tables.
 //!
 //! A backup from the live database holds a read transaction for as long as its recipient takes, and the WAL grows with
 //! every write until then. It is cancelled before that growth can fill the disk or delay the writer.
@@ -26,6 +28,9 @@ const WAL_GROWTH_MIN: u64 = 1 << 20;
 const BACKUP_CANCELLED: &str = "a backup was cancelled: the disk has no space for a local copy, and the WAL grew too \
     much while the backup was read from the live database; free disk space, pause writes, or back up another node";
 
+const EXTRACT_CANCELLED: &str = "an extract of tables was cancelled, because the WAL grew too much \
+    while it was read; pause writes, or request the dump without the parameter extract";
+
 /// The format in which a backup is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Content {
@@ -33,6 +38,8 @@ pub enum Content {
     File,
     /// A SQL dump of these tables, or of the whole database if the list is empty.
     Sql(Vec<String>),
+    /// A SQL dump of these tables that keeps their rowids, and says that it is partial.
+    Extract(Vec<String>),
 }
 
 /// A consistent snapshot of the database, ready to be sent.
@@ -45,9 +52,9 @@ pub struct Backup {
     pub applied: EntryId,
     /// When the snapshot was taken, in milliseconds since 1970.
     pub made_at_ms: i64,
-    /// The size of the database file.
+    /// The size of the database file; zero for an extract, which does not read the whole file.
     pub bytes: u64,
-    /// The checksum of the database file.
+    /// The checksum of the database file; zeros for an extract.
     pub sha256: Sha256,
 }
 
@@ -78,6 +85,19 @@ impl DatabaseCopier {
             Ok(Some(Backup { file, live: Some(export), applied, made_at_ms, bytes, sha256 }))
         });
         reading.await.map_err(|_| Error::ShuttingDown)?
+    }
+
+    /// Takes a snapshot of the live database for an extract.
+    pub(crate) async fn unread_backup(&self) -> Result<Backup, CopyError> {
+        let copier = self.clone();
+        let opening = tokio::task::spawn_blocking(move || {
+            let made_at_ms = copier.environment.clock.now_ms();
+            let export = Arc::new(copier.begin_export(CopyForm::Rollback)?);
+            tokio::spawn(copier.cancel_at_wal_limit(export.handle(), EXTRACT_CANCELLED));
+            let (file, applied) = (copier.new_file(), export.state().applied.unwrap_or_default());
+            Ok(Backup { file, live: Some(export), applied, made_at_ms, bytes: 0, sha256: [0; 32] })
+        });
+        opening.await.map_err(|_| Error::ShuttingDown)?
     }
 
     /// The size of the WAL at which a live backup that starts now is cancelled: when the WAL has used half of the
@@ -131,6 +151,18 @@ impl Backup {
     }
 
     fn write(&self, content: &Content, out: &mut dyn Write) -> io::Result<()> {
+        if let Content::Extract(tables) = content {
+            let Some(export) = &self.live else {
+                return Err(io::Error::other("an extract needs the live database"));
+            };
+            return rq_sqlite::extract_tables(
+                Arc::clone(export) as _,
+                self.file.path(),
+                tables,
+                out,
+            )
+            .map_err(io::Error::other);
+        }
         let Content::Sql(tables) = content else {
             return match self.live.as_ref().map(|export| export.write_to(out)) {
                 None => self.file.write_to(out),

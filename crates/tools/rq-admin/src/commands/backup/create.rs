@@ -303,7 +303,7 @@ async fn attempt(
 }
 
 /// Streams the backup to `target`, checks it, and returns its manifest.
-async fn download(
+pub(super) async fn download(
     context: &Context,
     args: &BackupCreate,
     params: &Params,
@@ -469,7 +469,7 @@ pub async fn find_tables(client: &Client, wanted: &[String]) -> Result<Vec<Strin
 ///
 /// The manifest is written first, so that no backup lacks one. When an existing backup is replaced, its manifest
 /// describes both until the new one is in place.
-async fn finish(
+pub(super) async fn finish(
     target: BackupOutput,
     path: &Path,
     replaces: bool,
@@ -500,7 +500,7 @@ async fn finish(
 }
 
 /// The file to write: the given path, or a timestamped file if that is a directory.
-fn destination(args: &BackupCreate, time: Timestamp) -> Result<PathBuf, Failure> {
+pub(super) fn destination(args: &BackupCreate, time: Timestamp) -> Result<PathBuf, Failure> {
     let named = &args.destination;
     if !catalog::is_directory(named) {
         return Ok(named.clone());
@@ -613,7 +613,7 @@ fn manifest(
     }
 }
 
-fn params(args: &BackupCreate) -> Result<Params, Failure> {
+pub(super) fn params(args: &BackupCreate) -> Result<Params, Failure> {
     if args.vacuum && args.format != BackupFileFormat::Sqlite {
         return Err(Failure::new(Exit::Usage, "--vacuum requires --format=sqlite"));
     }

@@ -5,6 +5,7 @@ mod compare;
 mod create;
 mod drill;
 mod exclude;
+mod extract;
 mod inventory;
 mod job;
 mod keygen;
@@ -17,6 +18,7 @@ pub use compare::ReferenceBackup;
 pub(super) use create::save_unchecked;
 pub use create::{create, find_tables};
 pub(super) use drill::load_into;
+pub(super) use extract::save_tables;
 use rq_terminal::failure::Failure;
 
 use crate::{

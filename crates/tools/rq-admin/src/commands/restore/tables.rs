@@ -140,7 +140,7 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     schema_notes(&impact).iter().for_each(|note| warn(note));
     refuse_breakage(&impact)?;
     let identity = ClusterIdentity::query(context, &client).await;
-    let undo_plan = UndoPlan::new(context, &cluster);
+    let undo_plan = UndoPlan::for_tables(context, &cluster);
     let danger = (!replaced.is_empty())
         .then(|| undo_plan.confirmation(context, identity.danger(&leader.node.id)))
         .transpose()?;

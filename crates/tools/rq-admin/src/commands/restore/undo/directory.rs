@@ -6,6 +6,7 @@ use std::{
     io,
     os::unix::fs::{DirBuilderExt as _, MetadataExt as _},
     path::PathBuf,
+    time::Duration,
 };
 
 use rq_api::status::friendly_bytes;
@@ -13,6 +14,9 @@ use rustix::{
     fs::{Access, access, statvfs},
     process::geteuid,
 };
+
+/// How often the free space is checked while a file of unknown size is written.
+const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A directory that this user can create or write to.
 pub(super) struct UndoDirectory {
@@ -56,7 +60,21 @@ impl UndoDirectory {
         self.check_owner()
     }
 
+    /// Completes when half of the space that is free now has been taken.
+    pub(super) async fn half_filled(&self) {
+        let initial = self.writable_bytes().unwrap_or(0);
+        while self.writable_bytes().unwrap_or(u64::MAX) >= initial / 2 {
+            tokio::time::sleep(SPACE_POLL_INTERVAL).await;
+        }
+    }
+
     fn check(self, bytes: u64) -> Result<Self, NoDirectory> {
+        self.check_space(bytes)?;
+        Ok(self)
+    }
+
+    /// Checks that a backup of this size may be written here.
+    pub(super) fn check_space(&self, bytes: u64) -> Result<(), NoDirectory> {
         let path = self.path.display();
         let free = self.writable_bytes().map_err(|error| NoDirectory {
             reason: format!(
@@ -72,7 +90,7 @@ impl UndoDirectory {
             );
             return Err(NoDirectory { reason, is_full: true });
         }
-        Ok(self)
+        Ok(())
     }
 
     /// The free space in the directory, or in its nearest existing ancestor, if this user may write there.

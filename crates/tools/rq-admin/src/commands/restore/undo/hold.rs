@@ -18,18 +18,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::cluster::Cluster;
-
 /// The pause between renewals. The leader ends a hold eight seconds after the last one.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a renewal or a release waits for its response. Both take effect as soon as they reach the leader.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Whether no member is known to run rqlite, or a release that would ignore the mark.
-pub(super) fn is_supported(cluster: &Cluster) -> bool {
-    let mut states = cluster.members.iter().flat_map(|member| &member.state);
-    states.all(|state| state.release >= Some(rq_api::status::Release::new(0, 5)))
-}
 
 /// A hold on writes, which is renewed until it is released or dropped.
 pub(super) struct WriteHold {

@@ -4,9 +4,9 @@ mod directory;
 mod hold;
 mod saved;
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
-use rq_api::params::Params;
+use rq_api::{params::Params, status::Release};
 use rq_archive::At;
 use rq_client::{Client, Request, StatusCode};
 use rq_terminal::{
@@ -31,7 +31,7 @@ use crate::{
             compare::hold_point,
             store::{is_missing_directory, list, reachable_url, with},
         },
-        backup::save_unchecked,
+        backup::{save_tables, save_unchecked},
     },
     signals::unless_stopped,
 };
@@ -40,6 +40,12 @@ use crate::{
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often the current data is kept, if a write or a failover interrupts the hold.
 const KEEP_ATTEMPTS: usize = 3;
+/// The first release that can hold writes. Earlier ones would ignore the mark.
+const HOLDS: Release = Release::new(0, 5);
+/// The first release that can extract tables.
+const EXTRACTS: Release = Release::new(0, 9);
+/// The space that a directory must have for a dump of tables, whose size is not known in advance.
+const TABLES_BYTES_MIN: u64 = 1 << 20;
 /// The caveat for clusters that cannot hold writes.
 const WITHOUT_HOLD: &str = "Stop the clients first: the undo lacks what they write during the restore, unless all nodes run rq 0.5.0 or later";
 /// The ending of a confirmation that also covers a failure to keep the current data.
@@ -98,7 +104,11 @@ pub struct UndoPlan {
     archive: Option<(String, String)>,
     /// The directory for a backup, or why there is none.
     directory: Result<UndoDirectory, NoDirectory>,
+    /// The size of the current database.
+    database_bytes: u64,
     can_hold: bool,
+    /// Whether only the tables that a restore replaces are saved.
+    saves_only_tables: bool,
     /// Whether the caller has waited until the archive has every write.
     pub is_archived: bool,
 }
@@ -113,12 +123,25 @@ impl UndoPlan {
             let cluster = state.document["store"]["cluster_id"].as_str()?.to_owned();
             (!is_missing_directory(&url)).then_some((url, cluster))
         };
+        let database_bytes = leader.map_or(0, |state| state.database_bytes);
         Self {
             archive: leader.and_then(archive),
-            directory: UndoDirectory::find(leader.map_or(0, |state| state.database_bytes)),
-            can_hold: hold::is_supported(cluster),
+            directory: UndoDirectory::find(database_bytes),
+            database_bytes,
+            can_hold: runs_at_least(cluster, HOLDS),
+            saves_only_tables: false,
             is_archived: false,
         }
+    }
+
+    /// Like [`Self::new`], for a restore of some tables.
+    pub(crate) fn for_tables(context: &Context, cluster: &Cluster) -> Self {
+        let mut plan = Self::new(context, cluster);
+        plan.saves_only_tables = runs_at_least(cluster, EXTRACTS);
+        if plan.saves_only_tables && plan.directory.as_ref().is_err_and(|problem| problem.is_full) {
+            plan.directory = UndoDirectory::find(TABLES_BYTES_MIN);
+        }
+        plan
     }
 
     /// Whether the current data is kept as a restore point, if that is possible.
@@ -257,7 +280,8 @@ impl UndoPlan {
         for _ in 0..KEEP_ATTEMPTS {
             let before = kept.mark;
             let hold = kept.hold.as_ref().filter(|_| before.is_some());
-            let place = self.save(context, client, hold).await.map_err(KeepError::NotSaved)?;
+            let place =
+                self.save(context, client, hold, tables).await.map_err(KeepError::NotSaved)?;
             kept.saved = Some(SavedData::new(context, place, &["restore", "run"], &flags));
             match before {
                 Some(_) => kept.update_mark().await.map_err(KeepError::NotHeld)?,
@@ -294,15 +318,16 @@ impl UndoPlan {
         client: &Client,
         command: &[&str],
     ) -> Result<SavedData, Failure> {
-        Ok(SavedData::new(context, self.save(context, client, None).await?, command, &[]))
+        Ok(SavedData::new(context, self.save(context, client, None, &[]).await?, command, &[]))
     }
 
-    /// Keeps a restore point or a backup.
+    /// Keeps a restore point or a backup, which has at least `tables` if there are any.
     async fn save(
         &self,
         context: &Context,
         client: &Client,
         hold: Option<&WriteHold>,
+        tables: &[&str],
     ) -> Result<SavedPlace, Failure> {
         if let Some((url, cluster)) = &self.archive {
             let keeping = Box::pin(async {
@@ -326,7 +351,44 @@ impl UndoPlan {
         directory
             .create()
             .map_err(|error| catalog::unreadable(directory.path.display(), &error))?;
+        if self.saves_only_tables {
+            match Box::pin(keep_tables(context, client, directory, tables)).await {
+                Ok(path) => return Ok(SavedPlace::Backup(path)),
+                Err(failure) if failure.exit == Exit::Unauthorized => return Err(failure),
+                // A table may be damaged, or need an extension. A SQLite file keeps it anyway.
+                Err(failure) => context.say(&format!(
+                    "backing up the whole database, because the tables could not be saved alone: {}",
+                    failure.message
+                )),
+            }
+            let space = directory.check_space(self.database_bytes);
+            space.map_err(|problem| Failure::new(Exit::Failed, problem.reason))?;
+        }
         save_unchecked(context, client, directory.path.clone()).await.map(SavedPlace::Backup)
+    }
+}
+
+/// Whether no member is known to run rqlite, or a release before this one.
+fn runs_at_least(cluster: &Cluster, release: Release) -> bool {
+    let mut states = cluster.members.iter().flat_map(|member| &member.state);
+    states.all(|state| state.release >= Some(release))
+}
+
+/// Saves only these tables, unless they take more than half of the free space.
+async fn keep_tables(
+    context: &Context,
+    client: &Client,
+    directory: &UndoDirectory,
+    tables: &[&str],
+) -> Result<PathBuf, Failure> {
+    let tables = tables.iter().map(|table| (*table).to_owned()).collect();
+    tokio::select! {
+        biased;
+        () = directory.half_filled() => {
+            let place = directory.path.display();
+            Err(Failure::new(Exit::Failed, format!("they take too much space in {place}")))
+        }
+        saved = Box::pin(save_tables(context, client, directory.path.clone(), tables)) => saved,
     }
 }
 

@@ -1,0 +1,85 @@
+//! Saves some tables of the cluster, as a dump from which `restore run --table` brings them back.
+
+use std::{
+    fs::File,
+    io::{Read as _, Seek as _},
+    path::{Path, PathBuf},
+};
+
+use rq_api::params::Params;
+use rq_client::Client;
+use rq_terminal::failure::{Exit, Failure};
+
+use super::create::{destination, download, finish, params};
+use crate::{
+    Context,
+    backup::{
+        catalog,
+        inspector::Kind,
+        integrity::{scratch, write_database},
+        output::BackupOutput,
+        spool::in_thread,
+    },
+    cli::{BackupCreate, BackupFileFormat},
+};
+
+/// How much of a dump is searched for the heading of an extract.
+const HEAD_BYTES: u64 = 1024;
+
+/// The name of the dump in messages.
+const NAME: &str = "their dump";
+
+/// Saves `tables` in a local directory, and returns the path of the dump. The dump gets its name
+/// only after it has been restored into a temporary database.
+///
+/// # Errors
+/// The node cannot dump the tables, or this program cannot restore them from the dump.
+pub(in crate::commands) async fn save_tables(
+    context: &Context,
+    client: &Client,
+    directory: PathBuf,
+    tables: Vec<String>,
+) -> Result<PathBuf, Failure> {
+    let args = BackupCreate {
+        destination: directory,
+        format: BackupFileFormat::Sql,
+        tables: tables.clone(),
+        no_check: true,
+        ..BackupCreate::default()
+    };
+    let time = catalog::now();
+    let path = destination(&args, time)?;
+    let params = Params { extract: true, ..params(&args)? };
+    let client = context.without_default_timeout(client);
+    let mut target = BackupOutput::open(&path, false).await?;
+    let manifest = download(context, &args, &params, &client, &mut target, time).await?;
+    let Some(dump) = target.file().map(Path::to_owned) else {
+        return Err(Failure::new(Exit::Failed, format!("{} is not a local file", path.display())));
+    };
+    let temporary = scratch()?;
+    let database = temporary.path().join("database");
+    in_thread(move |_| check(&dump, &database, &tables)).await??;
+    finish(target, &path, false, &manifest).await.map(|()| path)
+}
+
+/// Reads the dump as a restore of its tables would, into the new file `database`.
+fn check(dump: &Path, database: &Path, tables: &[String]) -> Result<(), Failure> {
+    let invalid = |reason: String| Failure::new(Exit::Invalid, format!("{NAME} {reason}"));
+    let mut file = File::open(dump).map_err(|error| catalog::unreadable(NAME, &error))?;
+    let mut head = Vec::new();
+    let read = (&file).take(HEAD_BYTES).read_to_end(&mut head).and_then(|_| file.rewind());
+    read.map_err(|error| catalog::unreadable(NAME, &error))?;
+    // A node of an earlier release ignores the parameter `extract`.
+    if rq_sqlite::extracted_tables(&head).is_none() {
+        return Err(invalid("lacks the rowids".to_owned()));
+    }
+    write_database(NAME, Kind::Sql, &mut file, database)?;
+    let counted = rq_sqlite::count_rows_of(database, tables)
+        .map_err(|error| invalid(format!("cannot be restored: {error}")))?;
+    for table in tables {
+        if !counted.iter().any(|(name, rows)| name.eq_ignore_ascii_case(table) && rows.is_some()) {
+            return Err(invalid(format!("is not enough to restore {table}")));
+        }
+    }
+    Ok(())
+}
