@@ -56,6 +56,9 @@ fn load_a_backup(checker: &mut Checker<'_>) {
     let backup = checker.send(&Request::get("/db/backup"), 200).body;
     checker.send(&Request::post("/boot", &backup), 200);
     checker.send(&Request::post("/db/load", &backup), 200);
+    let staged = checker.send(&Request::post("/db/stage", &backup), 200).json();
+    let target = format!("/db/stage?token={}&commit", staged["token"].as_str().unwrap());
+    checker.send(&Request::post(&target, ""), 200);
     checker.send(&Request::post("/db/load", &backup).header("Accept", "application/x-ndjson"), 200);
 }
 

@@ -82,6 +82,10 @@ fn a_signal_while_the_current_data_is_kept_ends_the_restore() {
             let script = paused(&relay, &command, &format!("kill -{signal} $!; wait $!"));
             desk.expect(&script, code, "nothing was changed");
             desk.ok("rm pause");
+            let incoming = node.directory().join("incoming");
+            wait_until("the staged file is removed", || {
+                fs::read_dir(&incoming).into_iter().flatten().next().is_none()
+            });
             assert_eq!(node.value("SELECT count(*) FROM t"), 1);
         }
     }
@@ -166,6 +170,72 @@ fn an_undo_returns_every_acknowledged_write() {
             desk.connect(replica.get_or_insert_with(|| Node::builder().flags(flags).start()));
         }
     }
+}
+
+#[test]
+fn writes_continue_during_the_upload_and_the_undo_has_them() {
+    let mut desk = Desk::new();
+    let node = start_with_backup(&mut desk, false);
+    // The relay holds back the content of the file, whichever request carries it.
+    let relay = start_relay_at(&node, desk.path("pause"), |bytes| {
+        bytes.windows(15).any(|word| word == b"SQLite format 3")
+    });
+    let action =
+        format!(r#"curl -s "$RQ_HOST/db/execute?db_timeout=5s" -d '{INSERT}'; rm pause; wait $!"#);
+    let script = paused(&relay, "restore run old.db --confirm 1", &action);
+    let output = desk.expect(&script, 0, r#""rows_affected":1"#);
+    assert_eq!(node.value(COUNT), 0);
+    desk.ok(&format!("rqctl restore run {} --confirm 1", after(&output, "is kept in ")));
+    assert_eq!(node.value(COUNT), 2);
+}
+
+#[test]
+fn a_damaged_file_is_refused_before_writes_are_blocked() {
+    let mut desk = Desk::new();
+    let node = start_with_backup(&mut desk, false);
+    let mut damaged = fs::read(desk.path("old.db")).unwrap();
+    damaged[4096..].fill(0xff);
+    fs::write(desk.path("damaged.db"), damaged).unwrap();
+    let output = desk.expect("rqctl restore run damaged.db --confirm 1 --verbose", 8, "damaged");
+    assert!(output.contains("/db/stage") && !output.contains("/db/hold"), "{output}");
+    assert_eq!(node.value(COUNT), 1);
+}
+
+#[test]
+fn a_staged_file_is_committed_only_with_its_token_and_a_current_mark() {
+    let mut desk = Desk::new();
+    let node = start_with_backup(&mut desk, false);
+    let flags = ["-node-id", "2", "-raft-non-voter", "-join", node.raft_addr()];
+    let replica = Node::builder().flags(flags).start();
+    let file = fs::read(desk.path("old.db")).unwrap();
+    let stage = || node.post("/db/stage", &file).json()["token"].as_str().unwrap().to_owned();
+    let (token, released) = (stage(), stage());
+    assert_eq!(node.post(&format!("/db/stage?token={released}&release"), "").status, 200);
+    let mark = node.post("/db/hold?id=7", "").json()["mark"].as_str().unwrap().to_owned();
+    node.post("/db/hold?id=7&release", "");
+    node.execute(INSERT);
+    let (without_sum, _) = token.rsplit_once('-').unwrap();
+    for (query, expected) in [
+        (format!("token={token}&commit&unless_changed={mark}"), "was interrupted"),
+        (format!("token={token}1&commit"), "no file is staged"),
+        (format!("token={without_sum}-0&commit"), "no file is staged"),
+        (format!("token={released}&commit"), "no file is staged"),
+        (format!("token={token}&commit&release"), "cannot be combined"),
+        ("token=x".to_owned(), "token must be"),
+        ("commit".to_owned(), "token must be"),
+        (String::new(), "only a SQLite file"),
+    ] {
+        for recipient in [&node, &replica] {
+            let response = recipient.post(&format!("/db/stage?{query}"), "").text();
+            assert!(response.contains(expected), "{query}: {response}");
+        }
+    }
+    assert_eq!(node.value(COUNT), 2);
+    for query in ["", "&commit"] {
+        let response = replica.post(&format!("/db/stage?token={token}{query}"), "");
+        assert_eq!(response.status, 200, "{}", response.text());
+    }
+    assert_eq!(node.value(COUNT), 0);
 }
 
 #[test]

@@ -10,6 +10,8 @@ pub const REQUEST: &str = "/db/request";
 pub const BACKUP: &str = "/db/backup";
 /// Replaces the database with a file, or runs a SQL script.
 pub const LOAD: &str = "/db/load";
+/// Stores a file on all members, and replaces the database with it in a later request.
+pub const STAGE: &str = "/db/stage";
 /// Blocks writes between a backup and a load.
 pub const HOLD: &str = "/db/hold";
 /// Lists and cancels long-running reads.

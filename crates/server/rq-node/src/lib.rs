@@ -115,7 +115,7 @@ pub use serving::history::undo::UndoResponse;
 pub use serving::hosting::directory::DirectoryStatus;
 pub use serving::hosting::leases::{ArchiveComparison, MountRole, MountStatus, Predecessor};
 pub use serving::hosting::mount::pages::PageResponse;
-pub use serving::load::{LoadProgress, Replacement, ReplacementError, ScriptRun};
+pub use serving::load::{LoadProgress, Replacement, ReplacementError, ScriptRun, StagedLoad};
 pub use serving::read::long::{CancelOnDrop, LongRead};
 pub use serving::read::running::RunningRead;
 pub use serving::transaction::coordinator::{Begin, BeginOption, Caller};

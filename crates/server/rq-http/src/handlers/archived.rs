@@ -13,7 +13,9 @@ pub(crate) fn refusal(endpoint: Endpoint, call: &HttpCall<'_>) -> Option<Reply> 
     let slot = &call.service.slot;
     let reason = match endpoint {
         Endpoint::Execute if call.params.queue => "archived cannot be combined with queue",
-        Endpoint::Load | Endpoint::Boot => "archived is for /db/execute and /db/request",
+        Endpoint::Load | Endpoint::Stage | Endpoint::Boot => {
+            "archived is for /db/execute and /db/request"
+        }
         Endpoint::Execute | Endpoint::Request | Endpoint::Hold
             if slot.get().is_some() && !slot.has_archive() =>
         {

@@ -36,7 +36,8 @@ pub(crate) fn mark(call: &HttpCall<'_>) -> Result<Option<u64>, &'static str> {
     mark.map_err(|_| "unless_changed must be the mark that /db/hold has returned")
 }
 
-fn parameter<'a>(call: &'a HttpCall<'_>, name: &str) -> Option<&'a str> {
+/// The value of a parameter of the query string, without decoding.
+pub(super) fn parameter<'a>(call: &'a HttpCall<'_>, name: &str) -> Option<&'a str> {
     let mut pairs =
         call.head.uri.query()?.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
     pairs.find_map(|(key, value)| (key == name).then_some(value))

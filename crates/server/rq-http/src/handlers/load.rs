@@ -2,6 +2,7 @@
 
 mod early;
 mod progress;
+mod stage;
 mod text;
 
 use std::fs;
@@ -18,6 +19,7 @@ use rq_sql::{
     classify::{Kind as Statement, kind},
 };
 
+pub(crate) use self::stage::stage;
 use crate::{
     handlers::{
         hold,

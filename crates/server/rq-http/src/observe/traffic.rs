@@ -42,7 +42,7 @@ impl Traffic {
             Endpoint::Query => 1,
             Endpoint::Request => 2,
             Endpoint::Backup | Endpoint::HranaDump => 3,
-            Endpoint::Load | Endpoint::Boot => 4,
+            Endpoint::Load | Endpoint::Stage | Endpoint::Boot => 4,
             Endpoint::Hrana(_) => 5,
             Endpoint::MountCall | Endpoint::MountPages | Endpoint::Directory => 6,
             _ => NAMES.len() - 1,

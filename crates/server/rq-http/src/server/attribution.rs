@@ -17,7 +17,9 @@ pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScop
     let (credentials, checked) = match endpoint {
         Endpoint::Execute | Endpoint::Request => (call.credentials(), Some(Permission::Execute)),
         Endpoint::Hrana(_) => (authorize::token(&call.head.headers), Some(Permission::Execute)),
-        Endpoint::Load | Endpoint::Boot => (call.credentials(), Some(Permission::Load)),
+        Endpoint::Load | Endpoint::Stage | Endpoint::Boot => {
+            (call.credentials(), Some(Permission::Load))
+        }
         Endpoint::MountCall => (call.credentials(), Some(Permission::Mount)),
         Endpoint::Query => (call.credentials(), Some(Permission::Query)),
         Endpoint::Undo => (call.credentials(), None),

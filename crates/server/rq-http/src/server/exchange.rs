@@ -152,6 +152,7 @@ fn is_long(path: &str) -> bool {
             Endpoint::Backup
                 | Endpoint::HranaDump
                 | Endpoint::Load
+                | Endpoint::Stage
                 | Endpoint::Boot
                 | Endpoint::MountPages
         )
@@ -166,6 +167,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Hrana(_)
         | Endpoint::Request
         | Endpoint::Load
+        | Endpoint::Stage
         | Endpoint::Boot
         | Endpoint::MountCall
         | Endpoint::Directory

@@ -28,6 +28,8 @@ pub(crate) enum Endpoint {
     Backup,
     /// Replacing the database.
     Load,
+    /// Replacing the database in two steps.
+    Stage,
     /// Blocking writes before the database is replaced.
     Hold,
     /// Shows statements as they would be run.
@@ -180,7 +182,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 41] = {
+static ROUTES: [Route; 42] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -194,6 +196,7 @@ static ROUTES: [Route; 41] = {
         row(paths::REQUEST, Prefix, E::Request, &[P::Query, P::Execute], M::Post, Some(JSON)),
         row(paths::BACKUP, Prefix, E::Backup, &[P::Backup], M::Get, None),
         row(paths::LOAD, Prefix, E::Load, &[P::Load], M::Post, None),
+        row(paths::STAGE, Exact, E::Stage, &[P::Load], M::Post, None),
         row(paths::HOLD, Exact, E::Hold, &[P::Load], M::Post, None),
         row(paths::SQL, Prefix, E::Sql, &[P::Query], M::GetPost, Some(JSON)),
         row(paths::RUNNING, Prefix, E::Running, &[P::Query, P::Status], M::GetDelete, Some(JSON)),
@@ -344,6 +347,7 @@ mod tests {
             ("/db/request", Some(Endpoint::Request)),
             ("/db/backup", Some(Endpoint::Backup)),
             ("/db/load", Some(Endpoint::Load)),
+            ("/db/stage", Some(Endpoint::Stage)),
             ("/db/sql", Some(Endpoint::Sql)),
             ("/db/running/7", Some(Endpoint::Running)),
             ("/db/transactions/7", Some(Endpoint::Transactions)),

@@ -310,8 +310,12 @@ pub(crate) fn refuse_permission(refusal: Refusal) -> Reply {
 /// Calls the endpoint. Those in the hot path run in place; the others are boxed to keep the future of each request
 /// small.
 async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
-    if let Endpoint::Execute | Endpoint::Changes | Endpoint::Load | Endpoint::Hold | Endpoint::Boot =
-        endpoint
+    if let Endpoint::Execute
+    | Endpoint::Changes
+    | Endpoint::Load
+    | Endpoint::Stage
+    | Endpoint::Hold
+    | Endpoint::Boot = endpoint
         && let Some(Err(error)) = call.service.slot.get().map(Node::check_own_database)
     {
         return error::text_reply(&call, &error, "");
@@ -370,6 +374,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Console => console::console(&call),
         Endpoint::Backup => Box::pin(backup::backup(&call)).await,
         Endpoint::Load => Box::pin(load::load(&mut call)).await,
+        Endpoint::Stage => Box::pin(load::stage(&mut call)).await,
         Endpoint::Hold => Box::pin(hold::hold(&call)).await,
         Endpoint::Boot => Box::pin(load::boot(&mut call)).await,
     }

@@ -117,7 +117,10 @@ pub(super) async fn send(
     Recipient(id): &Recipient,
 ) -> Reply {
     // These requests or their responses have no bounded length, and no need for a particular member.
-    if matches!(route.endpoint, Endpoint::Load | Endpoint::Boot | Endpoint::Changes) {
+    if matches!(
+        route.endpoint,
+        Endpoint::Load | Endpoint::Stage | Endpoint::Boot | Endpoint::Changes
+    ) {
         let path = call.head.uri.path();
         return error::bad_request(&format!(
             "{path} is not relayed: send it without /relay/NODE-ID"

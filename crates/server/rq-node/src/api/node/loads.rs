@@ -4,7 +4,7 @@ use std::{num::NonZeroU64, path::Path, sync::atomic::Ordering};
 
 use crate::{
     Error, LoadProgress, Node, Replacement, ReplacementError, ScratchFile, ScriptRun,
-    SpaceShortage, WriteHold, replication::rpc::forward::Route,
+    SpaceShortage, StagedLoad, WriteHold, replication::rpc::forward::Route,
 };
 
 impl Node {
@@ -53,6 +53,48 @@ impl Node {
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
         self.inner.serving.loads.replace_database(replacement, mark, route, progress).await
+    }
+
+    /// Verifies a SQLite file and stores it on all members, without replacing the database yet.
+    ///
+    /// # Errors
+    /// See [`ReplacementError`].
+    pub async fn stage_database(
+        &self,
+        file: ScratchFile,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<StagedLoad, ReplacementError> {
+        self.inner.serving.loads.stage(file, route, progress).await
+    }
+
+    /// Keeps a staged file from expiring.
+    ///
+    /// # Errors
+    /// The file is gone, or the leader cannot be reached.
+    pub async fn renew_staged(&self, staged: StagedLoad, route: &Route) -> Result<(), Error> {
+        self.inner.serving.loads.renew_staged(staged, route).await
+    }
+
+    /// Removes a staged file, if it still exists.
+    ///
+    /// # Errors
+    /// The leader cannot be reached.
+    pub async fn release_staged(&self, staged: StagedLoad, route: &Route) -> Result<(), Error> {
+        self.inner.serving.loads.release_staged(staged, route).await
+    }
+
+    /// Like [`Self::replace_database_unless_changed`], with a staged file.
+    ///
+    /// # Errors
+    /// See [`ReplacementError`].
+    pub async fn commit_staged(
+        &self,
+        staged: StagedLoad,
+        mark: Option<u64>,
+        route: &Route,
+    ) -> Result<u64, ReplacementError> {
+        self.inner.serving.loads.commit_staged(staged, mark, route).await
     }
 
     /// Blocks the cluster's writes for a few seconds, or renews that hold, and waits until this node has applied the

@@ -47,6 +47,11 @@ impl ReplacementStep {
     pub(crate) fn new(load: u64, part: Part) -> Self {
         Self { load, part }
     }
+
+    /// A step that changes nothing, and keeps an idle load from being aborted.
+    pub(crate) fn keep_alive(load: u64) -> Self {
+        Self::new(load, Part::Bytes { offset: 0, bytes: Bytes::new() })
+    }
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -7,7 +7,8 @@
 //!    unless all members accept them directly from this node (`direct`). Each other node writes them durably to a file
 //!    beside its database (`apply::incoming_loads`). Meanwhile the node that received the file verifies it.
 //! 3. If it is valid, the last step makes each node replace its database with that file, in the same way as with a
-//!    snapshot from another member (`apply`). Until then reads and writes continue as usual.
+//!    snapshot from another member (`apply`). Until then reads and writes continue as usual. A client
+//!    may postpone this step (`staged`).
 //!
 //! So a load is replicated, replayed and purged like any other entry. Besides the database it needs the file's size on
 //! disk, and twice that if the log keeps the chunks until the end.
@@ -27,6 +28,7 @@
 mod direct;
 mod initial;
 mod script;
+mod staged;
 mod steps;
 
 use std::{
@@ -48,7 +50,7 @@ use rq_sync::lock;
 use thiserror::Error;
 
 use self::direct::DirectTransfer;
-pub use self::script::ScriptRun;
+pub use self::{script::ScriptRun, staged::StagedLoad};
 use crate::{
     CopyError, Error, Route,
     base::{
@@ -240,14 +242,7 @@ impl Loads {
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
-        self.state.progress.check_open()?;
-        if self.replication.consensus.rules() == OLDEST_RULES {
-            return Err(Error::Request(
-                "this cluster has not finished upgrading: run the newer version on all nodes first"
-                    .to_owned(),
-            )
-            .into());
-        }
+        self.check_loads_possible()?;
         let (script, limit, early) = match replacement {
             Replacement::Database(file) => {
                 let adopted = self.adopt(file).await?;
@@ -271,6 +266,17 @@ impl Loads {
             // The load's last step may be in progress: only the run knows the outcome.
             _ = self.repeat(hold, holds::RENEWAL, route) => run.await,
         }
+    }
+
+    fn check_loads_possible(&self) -> Result<(), Error> {
+        self.state.progress.check_open()?;
+        if self.replication.consensus.rules() == OLDEST_RULES {
+            return Err(Error::Request(
+                "this cluster has not finished upgrading: run the newer version on all nodes first"
+                    .to_owned(),
+            ));
+        }
+        Ok(())
     }
 
     async fn run_on_copy(
@@ -328,13 +334,25 @@ impl Loads {
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
+        let (staged, mut unfinished) = self.distribute(adopted, route, progress).await?;
+        let done = self.commit(staged.last_step(), condition, route).await?;
+        unfinished.route = None;
+        Ok(done)
+    }
+
+    /// Sends a database to all members, and verifies it. The load then lacks only its last step.
+    async fn distribute(
+        self: &Arc<Self>,
+        adopted: &AdoptedFile,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<(StagedLoad, AbortOnDrop), ReplacementError> {
         let path = adopted.file.path();
         let length = std::fs::metadata(path)?.len();
         let is_alone = adopted.is_kept && self.replication.consensus.is_alone();
         self.examine_members(if is_alone { 0 } else { length }).await?;
         let load = crate::base::identity::random(&self.base.environment);
-        let mut unfinished =
-            AbortOnDrop { loads: Arc::clone(self), load, route: Some(route.clone()) };
+        let unfinished = AbortOnDrop { loads: Arc::clone(self), load, route: Some(route.clone()) };
         let checking = adopted.check().map_ok(|report| {
             report.log();
             *lock(&progress.warnings) = report.warnings();
@@ -355,10 +373,7 @@ impl Loads {
         progress.total.store(length, Ordering::Relaxed);
         let sending = self.send_chunks(load, path, direct.as_ref(), route, progress).err_into();
         let sum = self.check_during(sending, checking, load, route).await?;
-        let last = ReplacementStep::new(load, Part::Commit { length, sum: Some(sum) });
-        let done = self.commit(last, condition, route).await?;
-        unfinished.route = None;
-        Ok(done)
+        Ok((StagedLoad { load, length, sum }, unfinished))
     }
 
     /// Verifies a file while `work` computes its checksum, and returns the checksum.
@@ -370,10 +385,9 @@ impl Loads {
         route: &Route,
     ) -> Result<u64, ReplacementError> {
         // An idle load is aborted, and verification may take long, so keep the load alive.
-        let nothing = ReplacementStep::new(load, Part::Bytes { offset: 0, bytes: Bytes::new() });
         tokio::select! {
             ready = future::try_join(work, checking) => Ok(ready?.0),
-            error = self.repeat(nothing, KEEP_ALIVE_INTERVAL, route) => Err(error.into()),
+            error = self.repeat(ReplacementStep::keep_alive(load), KEEP_ALIVE_INTERVAL, route) => Err(error.into()),
         }
     }
 

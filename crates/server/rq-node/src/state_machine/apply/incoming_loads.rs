@@ -263,6 +263,31 @@ impl IncomingLoads {
         lock(&self.open).get(&load).is_some_and(|incoming| incoming.is_whole)
     }
 
+    /// Records the checksum of a file that was complete from the beginning, for [`Self::has_file`].
+    pub(crate) fn record_checksum(&self, load: u64, sum: u64) {
+        if let Some(incoming) = lock(&self.open).get_mut(&load)
+            && incoming.is_whole
+        {
+            incoming.chunk_checksums = BTreeMap::from([(0, sum)]);
+        }
+    }
+
+    /// Whether the file of an open load has this length and checksum.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub(crate) fn has_file(&self, load: u64, length: u64, sum: u64) -> io::Result<bool> {
+        // The copy of the handle must be closed before a step can make the file the database.
+        let _guard = lock(&self.step_lock);
+        let incoming = lock(&self.open).get(&load).cloned();
+        let Some(IncomingLoad { file: Some(file), chunk_checksums, .. }) = incoming else {
+            return Ok(false);
+        };
+        let is_recorded =
+            !chunk_checksums.is_empty() && chunk_checksums.values().sum::<u64>() == sum;
+        Ok(file.length()? == length && (is_recorded || checksum::of_file(&*file)? == sum))
+    }
+
     /// Whether a load has begun and not ended.
     pub(crate) fn is_open(&self, load: u64) -> bool {
         lock(&self.open).contains_key(&load)

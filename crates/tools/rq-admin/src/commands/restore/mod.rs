@@ -12,6 +12,7 @@ pub mod plan;
 pub mod replace;
 pub(crate) mod replication;
 pub(crate) mod source;
+mod staged;
 mod tables;
 pub mod undo;
 pub(crate) mod up_section;

@@ -25,6 +25,7 @@ use super::{
     objects::{count_objects, stores_directories},
     replication::wait_for_replication,
     source::RestoreSource,
+    staged::{self, StagedFile},
     tables,
     undo::{UndoPlan, with_undo},
     up_section::without_down_sections,
@@ -37,7 +38,7 @@ use crate::{
         schema_check::warn_about_schema,
     },
     cli::{Boot, RestoreFrom},
-    cluster::{Cluster, ClusterRequests as _},
+    cluster::{Cluster, ClusterRequests as _, wait_for_long_write},
     commands::{archive::tree_restore, rows},
     signals::{report_interruption, unless_stopped},
 };
@@ -196,7 +197,10 @@ async fn replace(
         (change, Some(undo_plan.confirmation(context, identity.danger(&leader.node.id))?))
     };
     let path = if options.boots { paths::BOOT } else { paths::LOAD };
-    if !context.agree_connected(&change, danger.as_ref(), &undo_plan.requests(path)).await? {
+    // An empty database must not be filled by others during the upload, so its writes wait throughout.
+    let stages = danger.is_some() && staged::is_possible(cluster, &undo_plan);
+    let requests = if stages { staged::requests() } else { undo_plan.requests(path) };
+    if !context.agree_connected(&change, danger.as_ref(), &requests).await? {
         return Ok(());
     }
     let name = source.name();
@@ -213,6 +217,9 @@ async fn replace(
         context.consent.ask(effect.trim_end_matches(". "), danger)?;
     }
     let input = BackupInput { name, ..input };
+    if stages {
+        return Box::pin(commit_staged(context, client, input, undo_plan, danger.as_ref())).await;
+    }
     Box::pin(commit(context, client, input, options, undo_plan, danger.as_ref())).await
 }
 
@@ -291,6 +298,62 @@ async fn commit(
     }
 }
 
+/// Like [`commit`] for a SQLite file, but blocks writes only after the cluster has checked and stored it.
+async fn commit_staged(
+    context: &Context,
+    client: &Client,
+    source: BackupInput,
+    undo_plan: UndoPlan,
+    danger: Option<&Danger>,
+) -> Result<(), Failure> {
+    let name = source.name.clone();
+    let staging = Box::pin(stage(context, client, source));
+    let file = unless_stopped(staging, "nothing was changed").await?;
+    let replacing = Box::pin(async {
+        let kept = undo_plan.execute(context, client, danger, &[]).await?;
+        let mark = kept.mark;
+        let committing =
+            async { file.commit(mark).await.map_err(|error| refusal(error, &name, Exit::Invalid)) };
+        let committed = unless_stopped(committing, UNCERTAIN_REPLACEMENT).await;
+        kept.conclude(context, committed).await
+    });
+    let replaced = replacing.await;
+    if replaced.is_err() {
+        file.release().await;
+    }
+    report_replaced(context, client, name, replaced?).await
+}
+
+async fn stage(
+    context: &Context,
+    client: &Client,
+    source: BackupInput,
+) -> Result<StagedFile, Failure> {
+    // The cluster accepts no file until such a write ends.
+    wait_for_long_write(client, context.global.timeout).await?;
+    let name = source.name.clone();
+    warn_if_empty(&source);
+    let uploading =
+        StagedFile::upload(context.without_default_timeout(client), upload(context, source));
+    let file = uploading.await.map_err(|error| match refusal(error, &name, Exit::Invalid) {
+        // Only the upload is in doubt.
+        Failure { exit: Exit::OutcomeUnknown, message } => {
+            Failure::new(Exit::NotReady, format!("{message}. Nothing was changed"))
+        }
+        failure => failure,
+    })?;
+    for warning in &file.warnings {
+        warn(&format!("{name}: {warning}"));
+    }
+    Ok(file)
+}
+
+fn warn_if_empty(source: &BackupInput) {
+    if source.is_empty {
+        warn(&format!("{} is an empty database: it has no tables", source.name));
+    }
+}
+
 async fn send_database(
     context: &Context,
     client: &Client,
@@ -299,9 +362,7 @@ async fn send_database(
     mark: Option<u64>,
 ) -> Result<(), Failure> {
     let name = source.name.clone();
-    if source.is_empty {
-        warn(&format!("{name} is an empty database: it has no tables"));
-    }
+    warn_if_empty(&source);
     let (client, upload) = (context.without_default_timeout(client), upload(context, source));
     let replaced = if boots {
         client.boot_with_warnings(upload, mark).await

@@ -149,6 +149,15 @@ impl UndoPlan {
         self.archive.is_some()
     }
 
+    /// Whether the current data can still be kept while a file of its size is staged. A node may
+    /// share the disk of the backup.
+    pub(super) fn fits_beside_staged_file(&self) -> bool {
+        match (&self.archive, &self.directory) {
+            (None, Ok(directory)) => directory.check_space(self.database_bytes / 2 * 3).is_ok(),
+            _ => true,
+        }
+    }
+
     /// A sentence for the confirmation.
     pub fn describe(&self) -> String {
         match (&self.archive, &self.directory) {
@@ -369,7 +378,7 @@ impl UndoPlan {
 }
 
 /// Whether no member is known to run rqlite, or a release before this one.
-fn runs_at_least(cluster: &Cluster, release: Release) -> bool {
+pub(super) fn runs_at_least(cluster: &Cluster, release: Release) -> bool {
     let mut states = cluster.members.iter().flat_map(|member| &member.state);
     states.all(|state| state.release >= Some(release))
 }
