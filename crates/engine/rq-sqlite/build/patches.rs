@@ -169,6 +169,14 @@ const WAL_IO: &[(&str, &str)] = &[
     ),
 ];
 
+/// Texts that are replaced, so that the check of a file reads its rows once (`hooks::skip_row_checks`).
+const FILE_CHECK: &[(&str, &str)] = &[(
+    "if( !IsOrdinaryTable(pTab) ) continue;\n        if( HasRowid(pTab) ){",
+    "if( !IsOrdinaryTable(pTab) ) continue; \
+     if( isQuick && pObjTab==0 && pTab->iPKey!=pTab->nCol-1 \
+      && sqlite3_get_clientdata(db, \"rq_skips_row_checks\") ) continue;\n        if( HasRowid(pTab) ){",
+)];
+
 /// Texts that are replaced, so that entries of older rules store the values that their SQLite stored.
 const OLDER_RULES: &[(&str, &str)] = &[
     // The text 'Inf' was 0 as a number.
@@ -271,7 +279,8 @@ pub(crate) fn apply(mut source: String) -> String {
     for (body, prologue) in prologues.into_iter().rev() {
         source.insert_str(body, prologue);
     }
-    for (old, new) in [CORRECTIONS, WAL_IO, OLDER_RULES, charges::REPLACEMENTS].concat() {
+    for (old, new) in [CORRECTIONS, WAL_IO, FILE_CHECK, OLDER_RULES, charges::REPLACEMENTS].concat()
+    {
         let start = offset_of(&source, old);
         source.replace_range(start..start + old.len(), new);
     }

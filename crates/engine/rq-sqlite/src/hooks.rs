@@ -72,6 +72,16 @@ fn handle(connection: &Connection) -> *mut ffi::sqlite3 {
     unsafe { connection.handle() }
 }
 
+/// Makes a `PRAGMA quick_check` of the whole database skip its scan of the rows, which the caller
+/// must then read up to their last column. A table is still scanned if its last column is the rowid,
+/// because no query parses the end of such a record.
+///
+/// # Errors
+/// SQLite is out of memory.
+pub(crate) fn skip_row_checks(connection: &Connection) -> Result<(), SqliteError> {
+    attach_to_connection(connection, c"rq_skips_row_checks", true).map(drop)
+}
+
 /// Makes the connection the owner of `value`, and drops the previous value of this name.
 fn attach_to_connection<T>(
     connection: &Connection,

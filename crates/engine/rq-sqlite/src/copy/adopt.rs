@@ -33,6 +33,7 @@ use crate::{
     file::header::{Mark, RESERVED, file_id_from},
     file::raw::SCHEMA_COOKIE,
     file::state::table,
+    hooks,
     library::prepare_library,
     memory, schema_memory,
     vfs::{remote::PageSource, write_back},
@@ -215,7 +216,10 @@ pub(super) fn check_pages(
 /// Checks a database: its pages on this thread, and its rows and its indexes on one more thread each.
 fn check_with(open: Opener<'_>) -> Result<CheckReport, AdoptError> {
     const ALL: &str = "PRAGMA integrity_check(2147483647)";
+    const QUICK: &str = "PRAGMA quick_check(2147483647)";
     let connection = open()?;
+    // The rows of each table are parsed for its sums, or else by its own integrity check.
+    hooks::skip_row_checks(&connection).map_err(check_failure)?;
     let tables = tables(&connection).map_err(check_failure)?;
     let mut report = CheckReport::default();
     let is_damaged = Arc::new(AtomicBool::new(false));
@@ -224,24 +228,30 @@ fn check_with(open: Opener<'_>) -> Result<CheckReport, AdoptError> {
             let (tables, is_damaged) = (&tables, Arc::clone(&is_damaged));
             scope.spawn(move || checksum_tables(open, tables, sums, is_damaged))
         });
-        let checked =
-            run_integrity_check(&connection, "PRAGMA quick_check(2147483647)", &mut report);
+        let checked = run_integrity_check(&connection, QUICK, &mut report);
         is_damaged.store(checked.is_err(), Ordering::Relaxed);
         (checked, summing.map(|thread| thread.join().expect("a check does not panic")))
     });
     let is_checked = checked?.is_some();
-    for ((table, rows), indexes) in tables.into_iter().zip(rows?).zip(indexes?) {
-        if !is_checked {
-            check_table(&connection, &table, &mut report)?;
-        }
+    for ((table, rows), indexes) in tables.iter().zip(rows?).zip(indexes?) {
         if rows.is_some() && rows == indexes {
             continue;
         }
-        let check = format!("PRAGMA integrity_check({})", rq_sql::quote_identifier(&table));
+        let check = format!("PRAGMA integrity_check({})", rq_sql::quote_identifier(table));
         match run_integrity_check(&connection, &check, &mut report)? {
             Some(..PROBLEMS_MAX) => {}
             Some(_) if run_integrity_check(&connection, ALL, &mut report)?.is_some() => break,
-            _ => report.unchecked_tables.extend([table]),
+            _ => report.unchecked_tables.extend([table.clone()]),
+        }
+    }
+    if is_checked && report.unchecked_tables.is_empty() {
+        return Ok(report);
+    }
+    // The schema needs something that is missing here, so some rows have not been read yet.
+    let connection = open()?;
+    if run_integrity_check(&connection, QUICK, &mut report)?.is_none() {
+        for table in &tables {
+            check_table(&connection, table, &mut report)?;
         }
     }
     Ok(report)
@@ -520,6 +530,38 @@ mod tests {
         for bytes in [cut, extended, vec![7; 5000], b"SQLite format 3\0".to_vec()] {
             fs::write(&from, bytes).unwrap();
             assert!(adopt(&from, &to).and_then(|_| check(&to)).is_err());
+        }
+    }
+
+    /// The B-tree of such a table is intact: only the header of a record contradicts its length.
+    #[test]
+    fn a_malformed_record_is_found_in_every_kind_of_table() {
+        prepare_library().unwrap();
+        for table in [
+            "t(a, b)",
+            "t(b, a INTEGER PRIMARY KEY)",
+            "t(a UNIQUE, b)",
+            "t(a PRIMARY KEY, b) WITHOUT ROWID",
+            "t(a, b, c AS (a + 1))",
+            "t(a, b); CREATE INDEX i ON t(a) WHERE a > 5",
+            // The script renames this collation to one that is missing.
+            "t(a, b); CREATE INDEX i ON t(a COLLATE NOCASE)",
+        ] {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path().join("database");
+            let script = format!(
+                "CREATE TABLE {table}; INSERT INTO t(a, b) VALUES(1, 'marker');
+                 PRAGMA writable_schema = ON;
+                 UPDATE sqlite_schema SET sql = replace(sql, 'NOCASE', 'LOCALIZED')"
+            );
+            Connection::open(&path).unwrap().execute_batch(&script).unwrap();
+            check(&path).unwrap();
+            let mut bytes = fs::read(&path).unwrap();
+            let text = bytes.windows(6).position(|word| word == b"marker").unwrap();
+            // The last field becomes a text of seven bytes.
+            bytes[text - 1] = 27;
+            fs::write(&path, bytes).unwrap();
+            assert!(matches!(check(&path), Err(AdoptError::Damaged(_))), "{table}");
         }
     }
 

@@ -61,15 +61,17 @@ pub(super) fn sums_of_indexes(connection: &Connection, table: &str) -> Result<Su
     indexes.iter().map(sum).collect()
 }
 
-/// Sums up the entries that each index should have.
+/// Sums up the entries that each index should have. Fails if the record of a row is malformed.
 pub(super) fn sums_of_rows(connection: &Connection, table: &str) -> Result<Sums, SqliteError> {
     let Some(rowid_name) = rowid_name(connection, table)? else { return Ok(None) };
     let Some(indexes) = indexes(connection, table)? else { return Ok(None) };
     let mut sums = vec![0_u128; indexes.len()];
-    if indexes.is_empty() {
-        return Ok(Some(sums));
-    }
-    let all = indexes.iter().map(|index| index.columns(rowid_name)).collect::<Vec<_>>().join(", ");
+    let last = "SELECT name FROM pragma_table_xinfo(?1) ORDER BY cid DESC LIMIT 1";
+    let last: String = connection.query_row(last, [table], |row| row.get(0))?;
+    let mut columns: Vec<_> = indexes.iter().map(|index| index.columns(rowid_name)).collect();
+    // As in `PRAGMA quick_check`, this makes SQLite parse and check the whole header of each record.
+    columns.push(format!("typeof({})", rq_sql::quote_identifier(&last)));
+    let all = columns.join(", ");
     let sql = format!("SELECT {all} FROM {} NOT INDEXED", rq_sql::quote_identifier(table));
     let (mut rows, mut buffer) = (PreparedStatement::internal(connection, &sql)?, Vec::new());
     while rows.step()? {
