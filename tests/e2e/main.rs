@@ -43,6 +43,10 @@ mod app_data;
 /// Restoring single tables.
 mod table_restore;
 
+/// How much of a large database a restore reads.
+#[cfg(target_os = "linux")]
+mod restore_reads;
+
 /// Backups and restore tests that must not be believed.
 mod backup_health;
 

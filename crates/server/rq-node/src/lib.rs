@@ -75,6 +75,7 @@ pub use api::node::requests::AcceptedRequest;
 pub use api::node::session_host::SessionHost;
 pub use api::session::{AtomicOutcome, Intent, Session, SessionStatement};
 pub use base::client_scope::{CancelTarget, ClientScope};
+pub use base::command::checksum::RunningChecksum;
 pub use base::compatibility::CompatibleRelease;
 pub use base::environment::{Clock, Entropy, Environment, SystemClock, SystemEntropy};
 pub use base::error::{EffectKnown, Error, OpenError};

@@ -92,8 +92,8 @@ impl FileFormat {
 }
 
 /// Converts the database in `from` into the new file `to`. Afterwards `from` is gone or no longer needed. Returns the
-/// report if the whole file was checked; if not, the caller must call [`check_file`](crate::check_file) before the file is used.
-/// It is not durable before [`sync_adopted`].
+/// report if the whole file was checked; if not, the caller must call [`check_file`](crate::check_file) before the file is used,
+/// and only the first 100 bytes differ from those of `from`. The file is not durable before [`sync_adopted`].
 ///
 /// # Errors
 /// See [`AdoptError`]; discard `to` then.
@@ -103,12 +103,13 @@ pub fn adopt(from: &Path, to: &Path) -> Result<Option<CheckReport>, AdoptError> 
     let begins = open(from)?.query_row("PRAGMA schema_version", [], |_| Ok(()));
     begins.map_err(|error| AdoptError::Damaged(SqliteError::from(error).message))?;
     let format = FileFormat::read(from)?;
-    drop_state(from)?;
+    let had_state = drop_state(from)?;
     let has_our_pages = i64::from(format.page_size) == PAGE_SIZE && format.reserved_bytes == 0;
     let is_ours = format.is_utf_8 && has_our_pages && !format.auto_vacuum;
     let report = if is_ours {
+        let report = if had_state { Some(check(from)?) } else { None };
         fs::rename(from, to)?;
-        None
+        report
     } else {
         let report = check(from)?;
         convert(from, to, &format)?;
@@ -148,16 +149,17 @@ pub fn sync_adopted(path: &Path) -> io::Result<()> {
 }
 
 /// Drops the table in which a database of the first release records its applied state, which is valid only in its own
-/// cluster.
-fn drop_state(path: &Path) -> Result<(), AdoptError> {
+/// cluster. Returns whether there was such a table.
+fn drop_state(path: &Path) -> Result<bool, AdoptError> {
     if table::read(&*open(path)?, path)?.is_none() {
-        return Ok(());
+        return Ok(false);
     }
     // Switch the file out of WAL mode, so that no WAL is created.
     File::options().write(true).open(path)?.write_all_at(&[1, 1], FORMAT_VERSIONS)?;
     let dropped = open_copy(path, Access::Write)
         .and_then(|connection| table::drop(&connection, Mark::default()));
-    dropped.map_err(|error| AdoptError::Sqlite(error.message))
+    dropped.map_err(|error| AdoptError::Sqlite(error.message))?;
+    Ok(true)
 }
 
 /// Converts a database that does not have rq's format yet.

@@ -8,7 +8,7 @@ use std::{
 
 use bytes::{Buf as _, Bytes};
 use http::Version;
-use rq_node::{Compression, Error, Node, ScratchFile};
+use rq_node::{Compression, Error, Node, RunningChecksum, ScratchFile};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
 
 use crate::server::{
@@ -69,6 +69,7 @@ pub(crate) async fn spool(
             decompress(&node, ChunkReader { waiting, chunk: Bytes::new() })?;
         let mut out = file.create().map_err(SpoolError::Damaged)?;
         let (mut bytes, mut beginning) = (0, Vec::new());
+        let mut checksum = RunningChecksum::default();
         let mut buffer = vec![0; 256 << 10];
         let (mut next_check, last_change) = (0, node.last_change());
         loop {
@@ -81,7 +82,7 @@ pub(crate) async fn spool(
                 validate(&beginning).map_err(SpoolError::Unusable)?;
             }
             if count == 0 {
-                return Ok(SpooledBody { file, bytes, beginning });
+                return Ok(SpooledBody { file: file.with_checksum(checksum), bytes, beginning });
             }
             if bytes >= next_check {
                 next_check = bytes + SPACE_CHECK_BYTES as u64;
@@ -93,6 +94,7 @@ pub(crate) async fn spool(
                 io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => SpoolError::DiskFull,
                 _ => SpoolError::Damaged(error),
             })?;
+            checksum.update(&buffer[..count]);
             bytes += count as u64;
             written_bytes.send_replace(bytes);
         }

@@ -34,7 +34,6 @@ mod steps;
 use std::{
     fs::File,
     io,
-    path::Path,
     pin::pin,
     sync::{
         Arc, Mutex,
@@ -205,6 +204,8 @@ struct AdoptedFile {
     file: ScratchFile,
     /// The result of checking the whole file, if that has been done.
     report: Option<CheckReport>,
+    /// The checksum of the file, if that is known without reading it.
+    checksum: Option<u64>,
     /// Whether this node installs the file as its database instead of writing a copy. If so, the file can be sent only
     /// once, because afterwards it may be the live database.
     is_kept: bool,
@@ -321,7 +322,9 @@ impl Loads {
             rq_sqlite::check_schema_memory(file.path(), write_memory)?;
             let adopted = copier.new_file();
             let report = rq_sqlite::adopt(file.path(), adopted.path())?;
-            Ok(AdoptedFile { file: adopted, report, is_kept: true })
+            // Without a report only the header has changed, which the checksum excludes.
+            let checksum = file.checksum().filter(|_| report.is_none());
+            Ok(AdoptedFile { file: adopted, report, checksum, is_kept: true })
         })
         .await
     }
@@ -371,7 +374,7 @@ impl Loads {
         };
         progress.sent.store(0, Ordering::Relaxed);
         progress.total.store(length, Ordering::Relaxed);
-        let sending = self.send_chunks(load, path, direct.as_ref(), route, progress).err_into();
+        let sending = self.send_chunks(load, adopted, direct.as_ref(), route, progress).err_into();
         let sum = self.check_during(sending, checking, load, route).await?;
         Ok((StagedLoad { load, length, sum }, unfinished))
     }
@@ -432,16 +435,20 @@ impl Loads {
     async fn send_chunks(
         &self,
         load: u64,
-        path: &Path,
+        adopted: &AdoptedFile,
         direct: Option<&DirectTransfer>,
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, Error> {
+        let path = adopted.file.path();
         let failed =
             |error: io::Error| Error::Request(format!("reading {}: {error}", path.display()));
         if direct.is_some_and(DirectTransfer::is_alone)
             && self.state.engine.incoming_loads.is_whole(load)
         {
+            if let Some(checksum) = adopted.checksum {
+                return Ok(checksum);
+            }
             let file = self.base.environment.files.open(path).map_err(failed)?;
             let summed = tokio::task::spawn_blocking(move || checksum::of_file(&*file)).await;
             return summed.map_err(|_| Error::ShuttingDown)?.map_err(failed);

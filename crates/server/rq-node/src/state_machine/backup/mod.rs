@@ -32,7 +32,7 @@ pub use self::download::{Backup, Content};
 use self::pace::PacedWriter;
 use crate::{
     Error, Limits,
-    base::{environment::Environment, identity::Paths},
+    base::{command::checksum::RunningChecksum, environment::Environment, identity::Paths},
     state_machine::{engine::Engine, progress::Progress, space::DiskSpace},
 };
 
@@ -239,7 +239,8 @@ impl DatabaseCopier {
     /// The name of a new file in `scratch/`.
     pub(crate) fn new_file(&self) -> ScratchFile {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        ScratchFile(Disposable(self.scratch.join(format!("copy-{number}.sqlite"))))
+        let file = Disposable(self.scratch.join(format!("copy-{number}.sqlite")));
+        ScratchFile { file, checksum: None }
     }
 }
 
@@ -257,12 +258,27 @@ impl DatabaseCopy {
 
 /// A file in the data directory that is removed when this is dropped.
 #[derive(Debug)]
-pub struct ScratchFile(Disposable);
+pub struct ScratchFile {
+    file: Disposable,
+    /// The checksum of the content for a load, if the writer of the file has computed it.
+    checksum: Option<u64>,
+}
 
 impl ScratchFile {
     /// The path of the file, which may not exist yet.
     pub fn path(&self) -> &Path {
-        &self.0.0
+        &self.file.0
+    }
+
+    /// Records the checksum of the complete file, so that a load need not read the file for it.
+    #[must_use]
+    pub fn with_checksum(self, checksum: RunningChecksum) -> Self {
+        Self { checksum: Some(checksum.value()), ..self }
+    }
+
+    /// See [`Self::with_checksum`].
+    pub(crate) fn checksum(&self) -> Option<u64> {
+        self.checksum
     }
 
     /// Creates the file. It is flushed in small chunks, so that other writers do not wait long for the disk.
