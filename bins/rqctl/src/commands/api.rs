@@ -9,7 +9,7 @@ use rq_admin::{Context, command_line};
 use rq_client::{Effect, Method, Request, Upload};
 use rq_terminal::{
     failure::{Exit, Failure},
-    terminal::{print, printable},
+    terminal::{StandardInput, print, printable},
 };
 
 use crate::cli;
@@ -88,7 +88,7 @@ fn body(data: Option<&str>) -> Result<Upload, Failure> {
     let Some(data) = data else { return Ok(Upload::empty()) };
     match data.strip_prefix('@') {
         None => Ok(data.to_owned().into()),
-        Some("-") => Ok(Upload::stream(io::stdin(), None)),
+        Some("-") => Ok(Upload::stream(StandardInput::open(), None)),
         Some(path) => {
             let file = File::open(path);
             let file =

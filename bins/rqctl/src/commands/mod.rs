@@ -33,6 +33,7 @@ use rq_admin::{
     },
     signals::report_interruption,
 };
+use rq_app::cli::App;
 use rq_terminal::{failure::Failure, terminal};
 
 use crate::{
@@ -46,6 +47,7 @@ use crate::{
 /// The command failed, or its check did not pass.
 pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
     let (is_continuous, remainder) = (is_continuous(&command), remainder(context, &command));
+    let _status_line = activity(&command).and_then(|activity| context.status_line(activity));
     let running = Box::pin(async {
         let dispatched = Box::pin(dispatch(context, command));
         match remainder {
@@ -64,6 +66,29 @@ fn is_continuous(command: &Command) -> bool {
         Command::App(_) | Command::Demo(_) | Command::Mount(_) | Command::Top { .. } => true,
         _ => false,
     }
+}
+
+/// What the status line says of a command, outside the phases that have their own names. A command
+/// that runs indefinitely, or runs an application, has no such line.
+fn activity(command: &Command) -> Option<&'static str> {
+    Some(match command {
+        Command::App(App::Run(_) | App::Exec(_)) => return None,
+        Command::App(App::Data(_)) => "working on the application's data",
+        Command::App(_) => "waiting for the cluster",
+        command if is_continuous(command) => return None,
+        Command::Archive(_) => "working on the archive",
+        Command::Backup(_) => "working on the backup",
+        Command::Bench(_) => "measuring",
+        Command::Boot(_) | Command::Restore(_) => "preparing the restore",
+        Command::Diff(_) => "comparing",
+        Command::Doctor(_) => "checking the cluster",
+        Command::History(_) => "reading the history",
+        Command::Load(_) => "loading",
+        Command::Recover(_) => "recovering",
+        Command::Rehearse(_) => "rehearsing",
+        Command::Store(_) => "checking the store",
+        _ => "waiting for the cluster",
+    })
 }
 
 /// What a signal leaves of a command that sends a change, and does not handle signals itself.

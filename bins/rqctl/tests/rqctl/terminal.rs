@@ -83,6 +83,31 @@ fn waiting_shows_its_reason() {
 }
 
 #[test]
+fn a_silent_command_says_what_it_is_doing() {
+    let (home, server) = (home(), Server::start(|_| vec![Step::Hold]));
+    let terminal = Terminal::start(&home, &["api", "GET", "/status", "--host", &server.address]);
+    terminal.expect("waiting for the cluster, after ");
+    assert_eq!(terminal.end("\x03"), Some(130));
+}
+
+#[test]
+fn the_status_line_makes_way_for_a_hook_and_for_data() {
+    let (home, server) = (home(), backup_server(http_response("200 OK", database(4))));
+    let hook = "--on-success='printf begun-; sleep 1.6; echo ended'";
+    let backup = ["backup", "create", "copy", "--no-check", hook, "--host", &server.address];
+    // The mock sends the end of a line of data after a pause.
+    let head = b"HTTP/1.1 200 OK\r\nX-Rqlite-Version: v10\r\nContent-Length: 11\r\n\r\nbegun-";
+    let slow = Server::start(move |_| {
+        vec![Step::Send(head.to_vec()), Step::Drip(b"ended".to_vec(), Duration::from_millis(1600))]
+    });
+    let request = ["api", "GET", "/status", "--host", &slow.address];
+    for terminal in [Terminal::start(&home, &backup), Terminal::start(&home, &request)] {
+        terminal.expect("begun-ended");
+        assert_eq!(terminal.end(""), Some(0));
+    }
+}
+
+#[test]
 fn a_transfer_shows_its_progress() {
     let home = home();
     // The server sends part of the backup, and then stalls.

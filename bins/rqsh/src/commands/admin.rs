@@ -100,6 +100,7 @@ pub(super) fn execute(
     let context = Context::for_shell(flags, session);
     // A command may install a signal handler, after which Ctrl-C would no longer stop the shell.
     shell.connection.catch_interrupts();
+    let status_line = context.status_line("running the command");
     let running = context.explain_waits(command(&context));
     let activity = shell.connection.begin_command();
     let result = match effect {
@@ -107,6 +108,7 @@ pub(super) fn execute(
         Effect::Reads => shell.connection.wait(report_interruption(running, "nothing was changed")),
         Effect::Changes => shell.connection.wait(report_interruption(running, UNCERTAIN_CHANGE)),
     };
+    drop(status_line);
     if let Err(Failure { exit: exit @ (Exit::HungUp | Exit::Terminated), .. }) = &result {
         // The shell exits after its report, which the same signal must not cut short.
         activity.keep_until_exit();

@@ -14,6 +14,7 @@ use rq_api::{
 use rq_client::{Client, Request, Upload};
 use rq_terminal::{
     failure::{Exit, Failure},
+    status_line::StatusLine,
     terminal::print,
 };
 use serde_json::Value;
@@ -198,7 +199,13 @@ fn print_dump(shell: &mut Shell, tables: &[String]) -> Result<(), Failure> {
     let client = shell.connection.client().with_total_limit(None);
     let tables = shell.connection.wait(commands::backup::find_tables(&client, tables))?;
     let params = Params { backup_format: BackupFormat::Sql, tables, ..Params::default() };
+    let status_line = if shell.invocation.is_quiet {
+        None
+    } else {
+        StatusLine::start("the node is copying the database")
+    };
     let mut copy = shell.connection.wait(client.backup(&params))?;
+    drop(status_line);
     let mut text = Vec::new();
     while let Some(chunk) =
         shell.connection.wait(copy.chunk()).inspect_err(|_| shell.target.abandon_file())?

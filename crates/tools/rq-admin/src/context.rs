@@ -14,6 +14,7 @@ use rq_terminal::{
     progress::ProgressMode,
     report::{Format, Report, versioned},
     settings::Settings,
+    status_line::StatusLine,
     terminal::{self, Consent, Danger},
 };
 use rq_text::command_line;
@@ -292,6 +293,11 @@ impl Context {
             ProgressMode::Auto if self.global.log_format == LogFormat::Json => ProgressMode::Json,
             shown => shown,
         }
+    }
+
+    /// Keeps a command that does `activity` from being silent on a terminal, until the result is dropped.
+    pub fn status_line(&self, activity: &'static str) -> Option<StatusLine> {
+        if self.progress() == ProgressMode::Auto { StatusLine::start(activity) } else { None }
     }
 
     /// Prints a progress message, unless `--quiet` is set.

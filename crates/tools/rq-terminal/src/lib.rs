@@ -3,7 +3,8 @@
 //! [`settings`] merges the connection settings from flags, the environment and the [`profile`]s, which may also set the
 //! read [`level`]. [`terminal`] prints messages and prompts, escaping control characters. [`report`] prints a command's
 //! result in the requested format, and [`results`] extracts rows from a response. [`progress`] shows the progress of a
-//! transfer, [`long_write`] explains a wait, [`cancel`] ends a write, and [`failure`] maps errors to exit codes.
+//! transfer, and [`status_line`] that of everything else. [`long_write`] explains a wait, [`cancel`] ends a write, and
+//! [`failure`] maps errors to exit codes.
 
 pub mod keyring;
 pub mod level;
@@ -20,6 +21,7 @@ pub mod long_write;
 pub mod progress;
 pub mod report;
 pub mod results;
+pub mod status_line;
 pub mod terminal;
 
 pub mod failure;

@@ -10,7 +10,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use rq_api::status::friendly_bytes;
 use serde_json::json;
 
-use crate::terminal;
+use crate::{status_line::Pause, terminal};
 
 /// The interval between progress lines when there is no terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(30);
@@ -20,6 +20,13 @@ const JSON_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often the bar is redrawn, to show that the program is still running.
 const TICK: Duration = Duration::from_millis(200);
+
+/// The bar of work of unknown length, while it has counted no bytes.
+const BEFORE_BYTES: &str = "{msg} {spinner} after {elapsed}";
+
+/// The bar of a transfer of unknown length.
+const COUNTED_BYTES: &str =
+    "{msg} {spinner} {decimal_bytes}, {decimal_bytes_per_sec}, after {elapsed}";
 
 /// How progress is shown, always on standard error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -67,6 +74,8 @@ pub struct Progress {
     length: Option<u64>,
     /// When the next line is due; `None` if there are no lines.
     line_at: Option<Instant>,
+    /// A bar takes the place of the status line.
+    _pause: Option<Pause>,
 }
 
 impl Progress {
@@ -81,6 +90,7 @@ impl Progress {
     }
 
     fn new(what: &'static str, unit: Unit, length: Option<u64>, shown: ProgressMode) -> Self {
+        let pause = shown.has_bar().then(Pause::begin);
         let bar = if shown.has_bar() {
             length.map_or_else(ProgressBar::no_length, ProgressBar::new)
         } else {
@@ -92,15 +102,13 @@ impl Progress {
             (Unit::Bytes, Some(_)) => {
                 "{msg} {wide_bar} {decimal_bytes}/{decimal_total_bytes}, {decimal_bytes_per_sec}, {eta} left"
             }
-            (Unit::Bytes, None) => {
-                "{msg} {spinner} {decimal_bytes}, {decimal_bytes_per_sec}, after {elapsed}"
-            }
+            (Unit::Bytes, None) => BEFORE_BYTES,
         };
-        bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
+        bar.set_style(style(template));
         bar.set_message(what);
         bar.enable_steady_tick(TICK);
         let line_at = shown.interval().map(|interval| Instant::now() + interval);
-        Self { bar, shown, what, unit, done: 0, length, line_at }
+        Self { bar, shown, what, unit, done: 0, length, line_at, _pause: pause }
     }
 
     /// Prints a message without disturbing the bar.
@@ -110,6 +118,9 @@ impl Progress {
 
     /// Counts bytes or rows that are done.
     pub fn add(&mut self, count: u64) {
+        if self.done == 0 && matches!((self.unit, self.length), (Unit::Bytes, None)) {
+            self.bar.set_style(style(COUNTED_BYTES));
+        }
         self.done += count;
         self.bar.inc(count);
         if self.line_at.is_some_and(|line_at| line_at <= Instant::now()) {
@@ -144,22 +155,28 @@ impl Drop for Progress {
     }
 }
 
+fn style(template: &str) -> ProgressStyle {
+    ProgressStyle::with_template(template).expect("the template is valid")
+}
+
 /// Shows what a command waits for: one updating line on a terminal, otherwise a line per change.
 #[derive(Debug)]
 pub struct WaitIndicator {
     bar: ProgressBar,
     shown: ProgressMode,
     last: String,
+    /// The updating line takes the place of the status line.
+    _pause: Option<Pause>,
 }
 
 impl WaitIndicator {
     /// Starts the indicator.
     pub fn begin(shown: ProgressMode) -> Self {
+        let pause = shown.has_bar().then(Pause::begin);
         let bar = if shown.has_bar() { ProgressBar::new_spinner() } else { ProgressBar::hidden() };
-        let style = ProgressStyle::with_template("{spinner} {msg}, after {elapsed}");
-        bar.set_style(style.expect("the template is valid"));
+        bar.set_style(style("{spinner} {msg}, after {elapsed}"));
         bar.enable_steady_tick(TICK);
-        Self { bar, shown, last: String::new() }
+        Self { bar, shown, last: String::new(), _pause: pause }
     }
 
     /// Updates what the command is waiting for. `detail` may change often, and is shown only on a terminal.

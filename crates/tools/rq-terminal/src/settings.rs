@@ -16,7 +16,9 @@ use crate::{
     failure::{Exit, Failure},
     keyring,
     level::ReadLevel,
-    passwords, previous_passwords, terminal,
+    passwords, previous_passwords,
+    status_line::Pause,
+    terminal,
 };
 
 /// The default host.
@@ -361,6 +363,7 @@ pub fn read_password(path: &Path) -> Result<String, Failure> {
         )
     };
     let bytes = if path == Path::new("-") {
+        let _pause = Pause::begin();
         std::io::Read::bytes(std::io::stdin().lock()).collect()
     } else {
         std::fs::read(path)
@@ -379,6 +382,7 @@ fn ask_command(command: &str) -> Result<String, Failure> {
         Failure::new(Exit::Usage, format!("the password command {command:?} {reason}"))
     };
     // Inherit standard error, so that the command can prompt the user.
+    let _pause = Pause::begin();
     let output = Command::new("sh")
         .args(["-c", command])
         .stderr(std::process::Stdio::inherit())

@@ -2,7 +2,7 @@
 
 use std::{
     borrow::Cow,
-    io::{self, IsTerminal as _, Write as _},
+    io::{self, IsTerminal as _, Read, Write},
     sync::atomic::{AtomicBool, Ordering},
 };
 
@@ -10,7 +10,10 @@ use clap::ColorChoice;
 use console::Term;
 use serde_json::{Value, json};
 
-use crate::failure::{Exit, Failure};
+use crate::{
+    failure::{Exit, Failure},
+    status_line::Pause,
+};
 
 /// Whether messages on standard error are written as JSON.
 static SAYS_JSON: AtomicBool = AtomicBool::new(false);
@@ -85,6 +88,7 @@ pub fn can_ask() -> bool {
 }
 
 fn question(text: &str) -> Result<String, Failure> {
+    let _pause = Pause::begin();
     let terminal = Term::stderr();
     // Read key by key, so that Ctrl-C cancels the prompt even where the signal is caught.
     let answer = terminal.write_str(&printable(text)).and_then(|()| terminal.read_line());
@@ -109,6 +113,7 @@ pub fn ask_password(user: &str) -> Result<String, Failure> {
     if !can_ask() {
         return Err(no_password());
     }
+    let _pause = Pause::begin();
     let terminal = Term::stderr();
     terminal.write_str(&printable(&format!("Password for {user}: "))).map_err(|_| no_password())?;
     terminal.read_secure_line().map_err(|_| no_password())
@@ -144,6 +149,7 @@ pub fn say_json(value: &Value) {
 }
 
 fn say_line(text: &str) {
+    let _pause = Pause::for_data(b"\n");
     // A closed stream leaves nowhere to report the error.
     drop(writeln!(io::stderr(), "{}", printable(text)));
 }
@@ -171,12 +177,52 @@ pub fn clear() -> Result<(), Failure> {
 /// # Errors
 /// The write fails. A broken pipe is not an error.
 pub fn print(data: &[u8]) -> Result<(), Failure> {
-    let mut stdout = io::stdout().lock();
-    match stdout.write_all(data).and_then(|()| stdout.flush()) {
+    match StandardOutput.write_all(data) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             Err(Failure::new(Exit::Failed, format!("standard output: {error}")))
         }
         _ => Ok(()),
+    }
+}
+
+/// Standard output without a buffer. On a terminal, the status line makes way for the data.
+#[derive(Clone, Copy, Debug)]
+pub struct StandardOutput;
+
+impl Write for StandardOutput {
+    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
+        let mut stdout = io::stdout().lock();
+        let _pause = stdout.is_terminal().then(|| Pause::for_data(data));
+        stdout.write_all(data)?;
+        stdout.flush()?;
+        Ok(data.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Standard input. While the user may be typing it, there is no status line.
+#[derive(Debug)]
+pub struct StandardInput {
+    pause: Option<Pause>,
+}
+
+impl StandardInput {
+    /// Opens standard input.
+    pub fn open() -> Self {
+        Self { pause: io::stdin().is_terminal().then(Pause::begin) }
+    }
+}
+
+impl Read for StandardInput {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = io::stdin().read(buffer)?;
+        if count == 0 && !buffer.is_empty() {
+            drop(self.pause.take());
+        }
+        Ok(count)
     }
 }
 

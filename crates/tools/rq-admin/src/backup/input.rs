@@ -20,6 +20,7 @@ use rq_rows::script::Script;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::{Progress, ProgressMode, WithProgress},
+    terminal::StandardInput,
 };
 
 use crate::Context;
@@ -128,7 +129,7 @@ impl BackupInput {
         let unreadable = |error: io::Error| catalog::unreadable(&name, &error);
         let (mut database, mut recovered) = (None, None);
         let (reader, length): (Box<dyn Read + Send>, _) = if is_stream {
-            (Box::new(io::stdin()), None)
+            (Box::new(StandardInput::open()), None)
         } else {
             let file;
             (file, recovered) = open_file(path, downloaded)?;

@@ -11,6 +11,7 @@ use rq_blob::codec::Compression;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::ProgressMode,
+    terminal::StandardInput,
 };
 use tokio::sync::oneshot;
 
@@ -30,7 +31,7 @@ pub(crate) async fn open(path: &Path, shown: ProgressMode) -> Result<File, Failu
     let path = path.to_owned();
     let opened = in_thread(move |_| {
         if path == Path::new("-") {
-            return decompressed(io::stdin());
+            return decompressed(StandardInput::open());
         }
         let mut file = downloaded.map_or_else(|| File::open(&path), Ok)?;
         let data = file.metadata()?;

@@ -13,7 +13,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    status_line::Pause,
+};
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -157,6 +160,7 @@ async fn run_hook(
             .env("RQ_EXIT_CODE", (*exit as u8).to_string()),
         _ => return ended.map(drop),
     };
+    let _pause = Pause::begin();
     // Standard output may be carrying the job's data.
     let running = in_thread(move |_| shell.stdout(io::stderr()).status());
     let reason = match unless_stopped(

@@ -6,7 +6,10 @@ use std::{
     path::Path,
 };
 
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::StandardInput,
+};
 
 use crate::{Context, cli::Batch};
 
@@ -24,9 +27,8 @@ pub(super) fn statement(context: &Context, args: &Batch) -> Result<String, Failu
             let message = "the shell reads standard input itself; give the statement, or a file";
             return Err(Failure::new(Exit::Usage, message));
         }
-        (None, _) => {
-            read(io::stdin()).map_err(|error| unreadable(Path::new("standard input"), &error))?
-        }
+        (None, _) => read(StandardInput::open())
+            .map_err(|error| unreadable(Path::new("standard input"), &error))?,
     };
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }

@@ -12,7 +12,7 @@ use rq_sqlite::{Comparison, DiffError, Difference};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Format,
-    terminal::{self, printable},
+    terminal::{self, StandardOutput, printable},
 };
 use serde_json::json;
 
@@ -96,7 +96,7 @@ pub async fn run(context: &Context, args: &Diff) -> Result<(), Failure> {
 
 /// Compares, and prints the rows or the script as they are found, since there may be more than the memory holds.
 fn compare(comparison: &Comparison, args: &Diff, format: Format) -> Result<Difference, DiffError> {
-    let mut out = BufWriter::new(io::stdout());
+    let mut out = BufWriter::new(StandardOutput);
     let difference =
         if args.rows { rows::print(comparison, format)? } else { comparison.compare(None)? };
     if args.sql && io::stdout().is_terminal() {

@@ -1,13 +1,13 @@
 //! `--rows`: prints each row that differs as it is found, since there may be more than the memory holds.
 
-use std::io::{self, BufWriter, Write as _};
+use std::io::{BufWriter, Write as _};
 
 use rq_history::document::RowDocument;
 use rq_sqlite::{Comparison, DiffError, Difference};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Format, Report, versioned},
-    terminal::{self, printable},
+    terminal::{self, StandardOutput, printable},
 };
 use serde_json::json;
 
@@ -26,7 +26,7 @@ pub(super) fn check_format(context: &Context) -> Result<(), Failure> {
 
 /// Compares, and prints the rows. [`print_summary`] completes the output.
 pub(super) fn print(comparison: &Comparison, format: Format) -> Result<Difference, DiffError> {
-    let mut out = BufWriter::new(io::stdout());
+    let mut out = BufWriter::new(StandardOutput);
     if format == Format::Json {
         write!(out, "{{\n  \"rows\": [")?;
     }

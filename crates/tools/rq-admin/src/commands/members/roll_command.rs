@@ -5,7 +5,10 @@ use std::{
     process::{ExitStatus, Stdio},
 };
 
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    status_line::Pause,
+};
 use tokio::process::Command;
 
 use super::membership::host_of;
@@ -46,6 +49,7 @@ pub(super) async fn execute(words: &[String]) -> io::Result<ExitStatus> {
     let (program, arguments) = words.split_first().ok_or(io::ErrorKind::InvalidInput)?;
     // `sudo` may ask for a password, but `ssh` must not consume the rest of a piped script.
     let input = if io::stdin().is_terminal() { Stdio::inherit() } else { Stdio::null() };
+    let _pause = Pause::begin();
     Command::new(program)
         .args(arguments)
         .stdin(input)

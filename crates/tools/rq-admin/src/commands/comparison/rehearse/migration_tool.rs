@@ -11,6 +11,7 @@ use rq_mount_protocol::rehearsal::{CACHE_VARIABLE, OPEN_MARKER_VARIABLE};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Format,
+    status_line::Pause,
 };
 
 use super::{
@@ -155,6 +156,7 @@ pub(super) async fn run(
         .and_then(|()| fs::write(folder.join("rqshrc"), ".prompt 'copy {state}>'\n"))
         .map_err(failed)?;
     let port = host.rsplit(':').next().and_then(|port| port.parse().ok()).unwrap_or_default();
+    let _pause = Pause::begin();
     let (child, hints) = confinement::spawn(&mut command, setup, words, port)?;
     let mut tool = RunningTool(child.map_err(failed)?);
     loop {
