@@ -91,6 +91,31 @@ fn a_silent_command_says_what_it_is_doing() {
 }
 
 #[test]
+fn a_command_names_the_phase_in_which_it_waits() {
+    let home = home();
+    fs::write(home.path().join("new.db"), database(3)).unwrap();
+    let cluster = MockCluster::new(2, &[]);
+    let stalls = ["GET /db/backup", "POST /db/load", "POST /db/undo"];
+    let server = Server::start(move |seen| {
+        if stalls.iter().any(|start| seen.line.starts_with(start)) {
+            return vec![Step::Hold];
+        }
+        cluster.play(seen)
+    });
+    let terminals = [
+        ("backup create copy", "the node is copying the database, after "),
+        ("load new.db", "the cluster is checking and storing the file, after "),
+        ("undo 7.1", "planning the undo, after "),
+    ]
+    .map(|(command, phase)| (Terminal::start(&home, &[command, "--host", &server.address]), phase));
+    for (terminal, phase) in terminals {
+        terminal.expect(phase);
+        assert!(!terminal.program.screen.lock().unwrap().contains("backing up"));
+        assert_eq!(terminal.end("\x03"), Some(130), "{phase}");
+    }
+}
+
+#[test]
 fn the_status_line_makes_way_for_a_hook_and_for_data() {
     let (home, server) = (home(), backup_server(http_response("200 OK", database(4))));
     let hook = "--on-success='printf begun-; sleep 1.6; echo ended'";
@@ -119,8 +144,7 @@ fn a_transfer_shows_its_progress() {
     let words = ["backup", "create", "copy", "--host", &server.address];
     let terminal = Terminal::start(&home, &words);
     terminal.expect("backing up ");
-    terminal.expect("102.00 kB, ");
-    terminal.expect("after 1s");
+    terminal.expect("102.00 kB/102.40 kB, ");
     assert_eq!(terminal.end("\x03"), Some(130));
 
     // A known length gives a progress bar.

@@ -9,6 +9,7 @@ pub use rq_health::{Cluster, Member, MemberStatus, Votes, applications};
 use rq_terminal::{
     failure::{Exit, Failure},
     long_write,
+    status_line::Phase,
 };
 use tokio::time::{Instant, sleep, timeout};
 
@@ -55,6 +56,7 @@ pub(crate) async fn wait_for_long_write(
     client: &Client,
     time_limit: Option<Duration>,
 ) -> Result<bool, Failure> {
+    let _phase = Phase::begin("waiting for a long write to end");
     let (began, mut has_waited) = (Instant::now(), false);
     loop {
         let reason = match long_write::find(client).await {

@@ -102,7 +102,7 @@ impl BackupInput {
             Some(bucket) => Some(download(&bucket, path, shown).await?),
             None => None,
         };
-        let backup = compare(path, downloaded.as_ref()).await?;
+        let backup = compare(path, downloaded.as_ref(), shown).await?;
         backup.iter().for_each(BackupFile::warn_about_exclusions);
         let time = backup.as_ref().map(BackupFile::time);
         let position = backup.as_ref().and_then(BackupFile::position);
@@ -271,7 +271,11 @@ pub(crate) async fn download(
 }
 
 /// Checks a backup against its manifest, if it has one, and returns its metadata.
-async fn compare(path: &Path, downloaded: Option<&File>) -> Result<Option<BackupFile>, Failure> {
+async fn compare(
+    path: &Path,
+    downloaded: Option<&File>,
+    shown: ProgressMode,
+) -> Result<Option<BackupFile>, Failure> {
     // A missing or special file is dealt with later, when it is read.
     let Ok(copy) = BackupFile::find(path).await else { return Ok(None) };
     let damaged = |reason: &str| Failure::new(Exit::Invalid, format!("{} is {reason}", copy.path));
@@ -283,7 +287,8 @@ async fn compare(path: &Path, downloaded: Option<&File>) -> Result<Option<Backup
     let unreadable =
         |error: io::Error| Failure::new(Exit::Failed, format!("{}: {error}", copy.path));
     let file = downloaded.map_or_else(|| File::open(path), File::try_clone).map_err(unreadable)?;
-    let checksum = Digest::of(&file).map_err(unreadable)?;
+    let progress = Progress::begin("reading", Some(copy.bytes), shown);
+    let checksum = Digest::of(WithProgress { inner: &file, progress }).map_err(unreadable)?;
     (&file).rewind().map_err(unreadable)?;
     if checksum.sha256 == manifest.sha256 {
         return Ok(Some(copy));

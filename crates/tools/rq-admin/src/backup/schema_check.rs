@@ -11,6 +11,7 @@ use rq_sqlite::{Missing, missing_in_schema};
 use rq_terminal::{
     failure::{Exit, Failure},
     results::{first_column_texts, first_rows},
+    status_line::Phase,
     terminal::warn,
 };
 
@@ -27,6 +28,7 @@ pub(crate) async fn warn_about_schema(
     client: &Client,
     mut source: BackupInput,
 ) -> Result<BackupInput, Failure> {
+    let _phase = Phase::begin("checking the schema");
     let (missing, source) = in_thread(move |_| {
         let missing = match &source.database {
             // The server reports a damaged file.

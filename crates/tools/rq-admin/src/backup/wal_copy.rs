@@ -10,7 +10,10 @@ use std::{
 };
 
 use rq_backup::SourceFile;
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    status_line::Phase,
+};
 use rustix::process::{FlockType, fcntl_getlk};
 
 use super::{catalog, leftovers::ScratchDirectory};
@@ -25,6 +28,7 @@ const WAL_MODE: (u64, [u8; 2]) = (18, [2, 2]);
 /// # Errors
 /// The database is in use, the WAL is evidently not its own, or the files cannot be copied.
 pub(super) fn open(path: &Path, refusal: &str) -> Result<(SourceFile, ScratchDirectory), Failure> {
+    let _phase = Phase::begin("applying the WAL to a copy of the file");
     recover(path).map_err(|error| {
         Failure::new(Exit::Refused, format!("cannot apply the write-ahead log: {error}\n{refusal}"))
     })

@@ -20,6 +20,7 @@ use rq_terminal::{
     progress::Progress,
     report::Report,
     results::{first_column_texts, first_rows},
+    status_line::Phase,
     terminal::warn,
 };
 use serde_json::json;
@@ -312,8 +313,11 @@ pub(super) async fn download(
     time: Timestamp,
 ) -> Result<Manifest, Failure> {
     let (client, params) = route(args, params, client).await?;
-    let mut progress = Progress::begin("backing up", None, context.progress());
+    let copying = Phase::begin("the node is copying the database");
     let response = client.backup(&params).await?;
+    drop(copying);
+    let length = exclude::announced_length(&response);
+    let mut progress = Progress::begin("backing up", length, context.progress());
     let mut metadata = ServerMetadata::read(&response);
     let kind = if args.format == BackupFileFormat::Sql { Kind::Sql } else { Kind::Sqlite };
     let exclusions = Exclusions::of(args);

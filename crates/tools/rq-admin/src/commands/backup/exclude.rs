@@ -13,6 +13,7 @@ use rq_sqlite::ExcludeError;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::Progress,
+    status_line::Phase,
 };
 
 use crate::backup::{
@@ -35,9 +36,7 @@ pub(super) enum BackupContent {
 impl BackupContent {
     pub(super) fn length(&self) -> Option<u64> {
         match self {
-            Self::Response(response) => {
-                response.headers().get("content-length")?.to_str().ok()?.parse().ok()
-            }
+            Self::Response(response) => announced_length(response),
             Self::Reduced(file) => Some(file.metadata().ok()?.len()),
         }
     }
@@ -54,6 +53,11 @@ impl BackupContent {
             }
         }
     }
+}
+
+/// The length of a response's body, if the server has announced it.
+pub(super) fn announced_length(response: &Response) -> Option<u64> {
+    response.headers().get("content-length")?.to_str().ok()?.parse().ok()
 }
 
 /// Changes a request so that the server sends what [`reduce`] needs: an uncompressed SQLite file.
@@ -83,7 +87,8 @@ pub(super) async fn reduce(
         file.write_all(&chunk).map_err(|error| scratch_error(&error))?;
         progress.add(chunk.len() as u64);
     }
-    drop(file);
+    drop((file, progress));
+    let _phase = Phase::begin("removing the excluded data");
     let checksum = inspector.finish(Kind::Sqlite)?.checksum;
     let reducing = in_thread(move |_| {
         rq_sqlite::exclude(&database, &exclusions.tables, &exclusions.rows).map_err(|error| {

@@ -8,7 +8,10 @@ use std::{
 
 use rq_api::params::Params;
 use rq_client::Client;
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    status_line::Phase,
+};
 
 use super::create::{destination, download, finish, params};
 use crate::{
@@ -56,6 +59,7 @@ pub(in crate::commands) async fn save_tables(
     let Some(dump) = target.file().map(Path::to_owned) else {
         return Err(Failure::new(Exit::Failed, format!("{} is not a local file", path.display())));
     };
+    let _phase = Phase::begin("checking the saved tables");
     let temporary = scratch()?;
     let database = temporary.path().join("database");
     in_thread(move |_| check(&dump, &database, &tables)).await??;

@@ -18,6 +18,7 @@ use rq_history::{
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Format, Report},
+    status_line::Phase,
     terminal::{self, Danger},
 };
 use serde_json::json;
@@ -160,6 +161,8 @@ async fn send(
     client: &Client,
     request: &UndoRequest,
 ) -> Result<Received, Failure> {
+    let _phase =
+        Phase::begin(if request.dry_run { "planning the undo" } else { "undoing the writes" });
     let has_fill = !request.fill.is_empty();
     let request = Request {
         content_type: Some("application/json".to_owned()),

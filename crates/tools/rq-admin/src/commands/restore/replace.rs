@@ -14,6 +14,7 @@ use rq_sqlite::ScriptError;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::{Progress, WithProgress},
+    status_line::Phase,
     terminal::{Danger, warn},
 };
 use serde_json::json;
@@ -311,6 +312,7 @@ async fn commit_staged(
     let file = unless_stopped(staging, "nothing was changed").await?;
     let replacing = Box::pin(async {
         let kept = undo_plan.execute(context, client, danger, &[]).await?;
+        let _phase = Phase::begin("replacing the database");
         let mark = kept.mark;
         let committing =
             async { file.commit(mark).await.map_err(|error| refusal(error, &name, Exit::Invalid)) };
@@ -333,6 +335,7 @@ async fn stage(
     wait_for_long_write(client, context.global.timeout).await?;
     let name = source.name.clone();
     warn_if_empty(&source);
+    let _phase = Phase::begin("the cluster is checking and storing the file");
     let uploading =
         StagedFile::upload(context.without_default_timeout(client), upload(context, source));
     let file = uploading.await.map_err(|error| match refusal(error, &name, Exit::Invalid) {
@@ -363,6 +366,7 @@ async fn send_database(
 ) -> Result<(), Failure> {
     let name = source.name.clone();
     warn_if_empty(&source);
+    let _phase = Phase::begin("the cluster is checking and storing the file");
     let (client, upload) = (context.without_default_timeout(client), upload(context, source));
     let replaced = if boots {
         client.boot_with_warnings(upload, mark).await
@@ -456,6 +460,7 @@ pub(crate) async fn send_script(
 ) -> Result<(), Failure> {
     let name = source.name.clone();
     let client = context.without_default_timeout(client);
+    let _phase = Phase::begin("the cluster is running the script");
     let loaded = client.load_unless_changed(upload(context, source), mark).await;
     let received = loaded.map_err(|error| refusal(error, &name, Exit::Sql))?;
     for result in received.results {

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use rq_api::params::{Level, Params};
 use rq_client::{Client, Statement};
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    status_line::Phase,
+};
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -50,6 +53,7 @@ impl Replication {
 /// # Errors
 /// The wait times out, or a signal interrupts it.
 pub(crate) async fn wait_for_replication(client: &Client) -> Result<Replication, Failure> {
+    let _phase = Phase::begin("waiting for all nodes to apply the change");
     let waiting = async {
         let message =
             "the leader has applied the change, but not all nodes have yet; see rqctl status";

@@ -3,7 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use rq_health::history::LogPosition;
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    progress::{Progress, WithProgress},
+};
 
 use super::file;
 use crate::{
@@ -184,12 +187,14 @@ impl RestoreSource<BackupInput> {
         let (name, description) = (self.name(), self.described());
         let (directory, path) = match self {
             Self::Point(point) => point.fetch(context).await?,
-            Self::Backup(mut input) => {
+            Self::Backup(input) => {
                 // Even a plain file is copied: only that read notices a program that writes to it.
                 let directory = scratch()?;
                 let path = directory.path().join("database");
+                let progress = Progress::begin("copying", input.length, context.progress());
+                let mut reader = WithProgress { inner: input.reader, progress };
                 let writing = in_thread(move |_| {
-                    write_database(&input.name, input.kind, &mut input.reader, &path).map(|()| path)
+                    write_database(&input.name, input.kind, &mut reader, &path).map(|()| path)
                 });
                 (directory, unless_stopped(writing, "nothing was changed").await??)
             }

@@ -17,6 +17,7 @@ use rq_terminal::{
     progress::{Progress, WithProgress},
     report::Report,
     results::first_rows,
+    status_line::Phase,
     terminal::warn,
 };
 use serde_json::{Value, json};
@@ -71,6 +72,7 @@ impl Selection {
     }
 
     fn impact(&self) -> Result<RestoreImpact, Failure> {
+        let _phase = Phase::begin("checking the schema");
         RestoreImpact::of(&self.restore, &self.database)
             .map_err(|error| Failure::new(Exit::Invalid, format!("{}: {error}", self.source)))
     }
@@ -206,6 +208,7 @@ async fn select(
             format!("{name} already exists; choose another name for --as"),
         ));
     }
+    let _phase = Phase::begin("counting the rows");
     let available = rq_sqlite::count_rows_of(&database, &from.tables)
         .map_err(|error| Failure::new(Exit::Invalid, format!("{source}: {error}")))?;
     if let Some(name) = from
@@ -268,6 +271,7 @@ async fn send(
     let restore = selection.restore.clone();
     let database = selection.database.clone();
     let writing = in_thread(move |_| restore.write_script(&database, &mut writer));
+    let _phase = Phase::begin("the cluster is restoring the tables");
     let progress = Progress::begin("sending", None, context.progress());
     let (written, loaded) = tokio::join!(
         writing,
@@ -302,6 +306,7 @@ async fn send(
 
 /// Warns about the foreign keys from and to these tables that do not hold, and returns them.
 async fn check_foreign_keys(client: &Client, tables: &[String]) -> Result<Vec<Value>, Failure> {
+    let _phase = Phase::begin("checking the foreign keys");
     let names: Vec<_> = tables.iter().map(|name| quote_text(name)).collect();
     let restored = format!("COLLATE NOCASE IN ({})", names.join(", "));
     let sql = format!(

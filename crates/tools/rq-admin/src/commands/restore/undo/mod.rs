@@ -11,6 +11,7 @@ use rq_archive::At;
 use rq_client::{Client, Request, StatusCode};
 use rq_terminal::{
     failure::{Exit, Failure},
+    status_line::Phase,
     terminal::{Danger, warn},
 };
 
@@ -256,6 +257,7 @@ impl UndoPlan {
                 .await
                 .map_err(KeepError::NotHeld)?;
         }
+        let _phase = Phase::begin("blocking writes");
         let hold = self.can_hold.then(|| WriteHold::new(client));
         let mut kept = KeptData { saved: None, mark: None, hold };
         let keeping = Box::pin(async {
@@ -338,6 +340,7 @@ impl UndoPlan {
         hold: Option<&WriteHold>,
         tables: &[&str],
     ) -> Result<SavedPlace, Failure> {
+        let _phase = Phase::begin("saving the current data");
         if let Some((url, cluster)) = &self.archive {
             let keeping = Box::pin(async {
                 if !self.is_archived {
@@ -438,6 +441,7 @@ fn confirm_without_undo(
 
 /// Waits until every write so far is archived.
 async fn await_archive(client: &Client, hold: Option<&WriteHold>) -> Result<(), Failure> {
+    let _phase = Phase::begin("waiting for the archive to catch up");
     let params = Params { archived: Some(ARCHIVE_TIMEOUT.into()), ..Params::default() };
     let request = match hold {
         Some(hold) => {
