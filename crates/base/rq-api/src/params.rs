@@ -55,8 +55,6 @@ pub struct Params {
     pub sync: bool,
     /// Vacuum the backup.
     pub vacuum: bool,
-    /// Dump `tables` with their rowids, and without copying the database first.
-    pub extract: bool,
     /// How to compress the backup.
     pub compress: Option<Compression>,
     /// How long to wait for other nodes and for the queue; zero and less expire at once.
@@ -193,7 +191,6 @@ impl Default for Params {
             members: false,
             sync: false,
             vacuum: false,
-            extract: false,
             compress: None,
             timeout: TIMEOUT,
             freshness: GoDuration::ZERO,
@@ -284,7 +281,6 @@ impl Params {
         self.members = values.has("members");
         self.sync = values.has("sync");
         self.vacuum = values.has("vacuum");
-        self.extract = values.has("extract");
     }
 
     fn set_choices(&mut self, values: &Values<'_>) {

@@ -546,7 +546,17 @@ impl Client {
 
     /// Starts a backup. The response body is the backup, which is complete only if the body ends without an error.
     pub async fn backup(&self, params: &Params) -> Result<Response, Error> {
-        let request = Request::get(target(paths::BACKUP, params));
+        self.download(target(paths::BACKUP, params)).await
+    }
+
+    /// Like [`Self::backup`] for a dump of `params.tables`, but the dump keeps the rowids, and the
+    /// node does not copy its database first. Nodes before 0.9.0 send an ordinary dump.
+    pub async fn extract(&self, params: &Params) -> Result<Response, Error> {
+        self.download(format!("{}?extract&{}", paths::BACKUP, params.encode())).await
+    }
+
+    async fn download(&self, target: String) -> Result<Response, Error> {
+        let request = Request::get(target);
         self.send(Request { patience: Some(LONG_OPERATION_TIMEOUT), ..request })
             .await?
             .accept()

@@ -88,7 +88,6 @@ impl Params {
             ("members", self.members),
             ("sync", self.sync),
             ("vacuum", self.vacuum),
-            ("extract", self.extract),
         ] {
             if is_set {
                 pairs.push(name, "");
@@ -130,7 +129,7 @@ mod tests {
         for text in [
             "pretty&timings&transaction&queue&wait&noleader&redirect&associative&blob_array&exact",
             "qualify_columns&raft_index&noparse&norwrandom&norwtime&bypass&nonvoters&sync&vacuum&compress",
-            "members&vacuum&extract&compress=zstd",
+            "members&vacuum&compress=zstd",
             "freshness_strict&freshness=0s",
             "freshness_strict&freshness=1m0s&timeout=1.5s&db_timeout=1ms&linearizable_timeout=0s",
             "retries=3&trailing_logs=-1&archived=5s&min_index=18446744073709551615",

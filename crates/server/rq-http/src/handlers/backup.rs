@@ -14,12 +14,18 @@ use rq_api::{
 };
 use rq_node::{Backup, Compression, Content, CopyError, CopyForm, Error, Sha256};
 
+use super::hold;
 use crate::server::{
     error, outgoing,
     respond::{Reply, ServedBy, StreamedBody, X_RQ_SHA256},
     routes::{BINARY, SQL},
     service::HttpCall,
 };
+
+/// Whether the request is for a dump of tables with their rowids, from the live database.
+fn is_extract(call: &HttpCall<'_>) -> bool {
+    hold::parameter(call, "extract").is_some()
+}
 
 /// Takes a backup and sends it.
 pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
@@ -33,7 +39,8 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
             return error::failed(Code::InvalidRequest, "invalid backup format");
         }
     };
-    if params.extract && (params.backup_format != BackupFormat::Sql || params.tables.is_empty()) {
+    let is_extract = is_extract(call);
+    if is_extract && (params.backup_format != BackupFormat::Sql || params.tables.is_empty()) {
         return error::bad_request("extract requires fmt=sql and tables");
     }
     let node = match call.service.node() {
@@ -47,7 +54,7 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
         return error::overloaded("too much memory is in use for other backups; try again later");
     };
     let made = loop {
-        let attempt = if params.extract {
+        let attempt = if is_extract {
             node.backup_for_extract(params.noleader, call.timeout()).await
         } else {
             node.backup(form, params.noleader, call.timeout()).await
@@ -83,7 +90,7 @@ async fn send(
 ) -> Reply {
     let params = &call.params;
     let content = match params.backup_format {
-        BackupFormat::Sql if params.extract => Content::Extract(params.tables.clone()),
+        BackupFormat::Sql if is_extract(call) => Content::Extract(params.tables.clone()),
         BackupFormat::Sql => Content::Sql(params.tables.clone()),
         BackupFormat::Binary | BackupFormat::Delete => Content::File,
     };

@@ -157,6 +157,9 @@ pub struct BackupCreate {
     /// The lock, the metrics and the hooks.
     #[command(flatten)]
     pub cron: CronOptions,
+    /// Whether the dump is an extract of the tables, which a restore saves for its undo.
+    #[arg(skip)]
+    pub is_extract: bool,
 }
 
 /// The arguments of `rqctl backup prune`.

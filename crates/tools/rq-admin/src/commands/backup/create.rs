@@ -314,7 +314,11 @@ pub(super) async fn download(
 ) -> Result<Manifest, Failure> {
     let (client, params) = route(args, params, client).await?;
     let copying = Phase::begin("the node is copying the database");
-    let response = client.backup(&params).await?;
+    let response = if args.is_extract {
+        client.extract(&params).await?
+    } else {
+        client.backup(&params).await?
+    };
     drop(copying);
     let length = exclude::announced_length(&response);
     let mut progress = Progress::begin("backing up", length, context.progress());

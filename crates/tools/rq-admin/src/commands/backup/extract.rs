@@ -6,7 +6,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_api::params::Params;
 use rq_client::Client;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -48,11 +47,12 @@ pub(in crate::commands) async fn save_tables(
         format: BackupFileFormat::Sql,
         tables: tables.clone(),
         no_check: true,
+        is_extract: true,
         ..BackupCreate::default()
     };
     let time = catalog::now();
     let path = destination(&args, time)?;
-    let params = Params { extract: true, ..params(&args)? };
+    let params = params(&args)?;
     let client = context.without_default_timeout(client);
     let mut target = BackupOutput::open(&path, false).await?;
     let manifest = download(context, &args, &params, &client, &mut target, time).await?;
