@@ -52,7 +52,8 @@ const EDGES: &[(&str, &[&str])] = &[
     ("rq-otlp", &["rq-api", "rq-outbound"]),
     ("rq-rows", &["rq-sql"]),
     ("rq-history", &["rq-sql"]),
-    ("rq-sqlite", &["rq-history", "rq-sql", "rq-text", "rq-sqlite-source"]),
+    ("rq-undo", &["rq-history", "rq-sql"]),
+    ("rq-sqlite", &["rq-history", "rq-sql", "rq-text", "rq-sqlite-source", "rq-undo"]),
     ("rq-sqlite-source", &[]),
     ("rq-transport", &["rq-resolver", "rq-security", "rq-text"]),
     (
@@ -67,6 +68,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-security",
             "rq-text",
             "rq-transport",
+            "rq-undo",
         ],
     ),
     ("rq-hrana", &["rq-api", "rq-sql", "rq-security", "rq-node"]),
@@ -137,6 +139,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-sql",
             "rq-sqlite",
             "rq-text",
+            "rq-undo",
         ],
     ),
     (
@@ -235,13 +238,14 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("argon2", &["rq-security"]),
     ("x509-cert", &["rq-security"]),
     ("zstd", &["rq-compression", "rq-backup", "rq-node", "rqctl"]),
-    ("prost", &["rq-history", "rq-mount-protocol", "rq-node", "rq-otlp"]),
+    ("prost", &["rq-history", "rq-mount-protocol", "rq-node", "rq-otlp", "rq-undo"]),
     ("mimalloc", &["rqd", "xtask"]),
     ("goldenscript", &["dev-features", "rq-sql", "rq-sqlite", "rq-storage", "rq-node", "rq-tests"]),
 ];
 
 /// Crates that have no async runtime and no networking.
-const SYNCHRONOUS: &[&str] = &["rq-history", "rq-sql", "rq-storage", "rq-sqlite", "rq-api"];
+const SYNCHRONOUS: &[&str] =
+    &["rq-history", "rq-sql", "rq-storage", "rq-sqlite", "rq-undo", "rq-api"];
 
 /// The libraries that a synchronous crate must not depend on.
 const ASYNCHRONOUS: &[&str] =

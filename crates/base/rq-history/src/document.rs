@@ -11,9 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Filter, Note, Write, WriteId,
-    landmarks::Landmarks,
-    migration::Migration,
+    Filter, WriteId,
     row::{Change, Operation, RowKey, Side, Table},
 };
 
@@ -314,12 +312,12 @@ impl Refusal {
     const BEFORE_CAUSE: &str = " cannot be undone, because ";
 
     /// The message for a write or a migration that has an obstacle.
-    pub(crate) fn describe(subject: &str, obstacle: &str) -> String {
+    pub fn describe(subject: &str, obstacle: &str) -> String {
         format!("{subject}{}it {obstacle}", Self::BEFORE_CAUSE)
     }
 
     /// The message for writes that are only a part of a table's rebuild.
-    pub(crate) fn describe_partial_rebuild(table: &str, writes: &str) -> String {
+    pub fn describe_partial_rebuild(table: &str, writes: &str) -> String {
         format!(
             "a part of a completed rebuild cannot be undone: the rebuild of {table} consists of \
              the writes {writes}"
@@ -373,7 +371,7 @@ pub struct ConflictDocument {
 
 impl Criteria {
     /// The filter for these criteria, except for `like`.
-    pub(crate) fn filter(&self) -> Filter {
+    pub fn filter(&self) -> Filter {
         let mut ids = self.ids.clone();
         ids.sort_unstable();
         ids.dedup();
@@ -453,41 +451,9 @@ impl fmt::Display for Gap {
     }
 }
 
-impl WriteDocument {
-    pub(crate) fn new(write: &Write, landmarks: &Landmarks) -> Self {
-        let origin = write.origin.clone().unwrap_or_default();
-        let mut tables = BTreeMap::<String, RowCounts>::new();
-        for table in write.changed_tables() {
-            let counts = tables.entry(table.name.clone()).or_default();
-            counts.inserted += table.inserted;
-            counts.updated += table.updated;
-            counts.deleted += table.deleted;
-        }
-        Self {
-            id: write.id,
-            time: Timestamp::from_millisecond(write.time_ms).unwrap_or_default(),
-            user: origin.named_user(),
-            client: origin.client(),
-            statements: write.statements.clone(),
-            tables,
-            requests: origin.queued_requests.max(1),
-            notes: write.notes.iter().map(Note::predicate).collect(),
-            undoes: write.undo.as_ref().map(|mark| mark.writes.clone()).unwrap_or_default(),
-            undone_by: landmarks.undone_by.get(&write.id).copied(),
-            cannot_undo: landmarks
-                .obstacle(write, &[])
-                .map(|obstacle| format!("the write {obstacle}")),
-            rows: Vec::new(),
-            more_rows: false,
-            schema: Migration::new(&[(write, true)], &[]).describe(Side::After),
-            migration: Vec::new(),
-            lost: None,
-        }
-    }
-}
-
 impl RowDocument {
-    pub(crate) fn new(table: &Table, change: &Change<'_>) -> Self {
+    /// Describes the change of a row.
+    pub fn new(table: &Table, change: &Change<'_>) -> Self {
         let is_update = change.operation == Operation::Update;
         let values = |side| {
             let cells = change.cells.iter().filter(|cell| {
@@ -507,11 +473,13 @@ impl RowDocument {
     }
 }
 
-pub(crate) fn latest_key<'a>(table: &Table, change: &Change<'a>) -> RowKey<'a> {
+/// The key of a row after a change, or before it if the row was deleted.
+pub fn latest_key<'a>(table: &Table, change: &Change<'a>) -> RowKey<'a> {
     table.key(change, Side::After).or_else(|| table.key(change, Side::Before)).unwrap_or_default()
 }
 
-pub(crate) fn row_values<'a>(
+/// Names the values of some columns, and converts them to JSON.
+pub fn row_values<'a>(
     table: &Table,
     values: impl IntoIterator<Item = (usize, ValueRef<'a>)>,
 ) -> RowValues {
@@ -561,7 +529,7 @@ pub fn shortened(text: &str) -> String {
 }
 
 /// A key as users type it.
-pub(crate) fn key_text(key: &RowKey<'_>) -> String {
+pub fn key_text(key: &RowKey<'_>) -> String {
     let part = |value: ValueRef<'_>| match value {
         ValueRef::Null => String::new(),
         ValueRef::Integer(integer) => integer.to_string(),

@@ -48,11 +48,14 @@ pub struct Column {
 
 /// How a column converts the values that it stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Affinity {
+pub enum Affinity {
+    /// No value is converted.
     Blob,
+    /// Numbers become text.
     Text,
     /// Also SQLite's `INTEGER`, which stores the same values.
     Numeric,
+    /// Integers, and text that is a number, become floating-point numbers.
     Real,
 }
 
@@ -107,7 +110,7 @@ pub type RowKey<'a> = Vec<(usize, ValueRef<'a>)>;
 
 impl Affinity {
     /// The affinity of a declared type, by SQLite's rules.
-    pub(crate) fn of_type(declared_type: &str, is_strict: bool) -> Self {
+    pub fn of_type(declared_type: &str, is_strict: bool) -> Self {
         let name = declared_type.to_ascii_uppercase();
         let has_any = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
         if has_any(&["INT"]) {
@@ -125,7 +128,8 @@ impl Affinity {
 }
 
 impl Column {
-    pub(crate) fn affinity(&self) -> Affinity {
+    /// The affinity of the column.
+    pub fn affinity(&self) -> Affinity {
         match u8::try_from(self.affinity) {
             Ok(..=b'A') => Affinity::Blob,
             Ok(b'B') => Affinity::Text,
@@ -147,7 +151,8 @@ impl KeyHash {
         Self(hash)
     }
 
-    pub(crate) fn short(self) -> u64 {
+    /// The first 64 bits.
+    pub fn short(self) -> u64 {
         let [start @ .., _, _, _, _] = self.0;
         u64::from_le_bytes(start)
     }
@@ -346,7 +351,8 @@ pub fn is_identical(left: ValueRef<'_>, right: ValueRef<'_>) -> bool {
     }
 }
 
-pub(crate) fn encode_value(value: ValueRef<'_>, bytes: &mut Vec<u8>) {
+/// Appends a value.
+pub fn encode_value(value: ValueRef<'_>, bytes: &mut Vec<u8>) {
     let content = encode_value_header(value, bytes);
     bytes.extend_from_slice(content);
 }
@@ -373,7 +379,11 @@ fn encode_value_header<'a>(value: ValueRef<'a>, bytes: &mut Vec<u8>) -> &'a [u8]
     &[]
 }
 
-pub(crate) fn decode_value<'a>(bytes: &mut &'a [u8]) -> Result<ValueRef<'a>, Damaged> {
+/// Removes a value from the start of `bytes`.
+///
+/// # Errors
+/// The bytes do not begin with a value.
+pub fn decode_value<'a>(bytes: &mut &'a [u8]) -> Result<ValueRef<'a>, Damaged> {
     Ok(match decode_size(bytes)? {
         0 => ValueRef::Null,
         1 => {
@@ -396,7 +406,7 @@ pub(crate) fn decode_value<'a>(bytes: &mut &'a [u8]) -> Result<ValueRef<'a>, Dam
 
 /// Replaces prost's function, which copies each byte through `BufMut`.
 #[inline]
-pub(crate) fn encode_varint(mut number: u64, bytes: &mut Vec<u8>) {
+pub fn encode_varint(mut number: u64, bytes: &mut Vec<u8>) {
     while number >= 0x80 {
         bytes.push(number.to_le_bytes()[0] | 0x80);
         number >>= 7;

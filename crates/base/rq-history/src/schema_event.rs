@@ -76,13 +76,13 @@ impl SchemaEvent {
     }
 
     /// The name of the column, if the statement has added a stored one.
-    pub(crate) fn added_column(&self) -> Option<&str> {
+    pub fn added_column(&self) -> Option<&str> {
         let (before, after) = (self.table_before.as_ref()?, self.table_after.as_ref()?);
         after.columns.get(before.columns.len()).map(|column| column.name.as_str())
     }
 
     /// The name of the virtual table, if the statement has created or dropped one.
-    pub(crate) fn virtual_table(&self) -> Option<&str> {
+    pub fn virtual_table(&self) -> Option<&str> {
         if !self.removed.is_empty() && !self.added.is_empty() {
             return None;
         }
@@ -100,7 +100,8 @@ impl StoredObject {
 }
 
 /// Whether a definition in `sqlite_schema` is that of a virtual table.
-pub(crate) fn is_virtual_table(sql: &str) -> bool {
+/// Whether a statement creates a virtual table.
+pub fn is_virtual_table(sql: &str) -> bool {
     rq_sql::classify::begins_with(sql, &["create"])
         && sql.split_whitespace().nth(1).is_some_and(|word| word.eq_ignore_ascii_case("virtual"))
 }

@@ -105,16 +105,19 @@ pub struct SegmentSummary {
 }
 
 impl Filter {
-    pub(crate) fn matches_table(&self, name: &str) -> bool {
+    /// Whether the changes of this table are wanted.
+    pub fn matches_table(&self, name: &str) -> bool {
         self.tables.is_empty() || has_name(&self.tables, name)
     }
 
-    pub(crate) fn matches_change(&self, table: &Table, change: &Change<'_>) -> bool {
+    /// Whether this change of a row is wanted.
+    pub fn matches_change(&self, table: &Table, change: &Change<'_>) -> bool {
         self.matches_table(&table.name)
             && self.row.as_ref().is_none_or(|row| key_texts(table, change).any(|key| key == *row))
     }
 
-    pub(crate) fn matches_write(&self, write: &Write) -> bool {
+    /// Whether a write meets all conditions.
+    pub fn matches_write(&self, write: &Write) -> bool {
         self.matches_origin(write) && self.matches_effect(write)
     }
 
@@ -123,7 +126,8 @@ impl Filter {
             && self.until_ms.is_none_or(|until| oldest_ms <= until)
     }
 
-    pub(crate) fn matches_origin(&self, write: &Write) -> bool {
+    /// Whether a write meets the conditions on its ID, its time and its user.
+    pub fn matches_origin(&self, write: &Write) -> bool {
         (self.ids.is_empty() || self.ids.binary_search(&write.id).is_ok())
             && self.overlaps(write.time_ms, write.time_ms)
             && self.user.as_deref().is_none_or(|user| write.user() == Some(user))

@@ -61,7 +61,7 @@ impl Shape {
     }
 
     /// Whether a write has exactly these statements. A write that has only some is remembered.
-    pub(crate) fn matches(&mut self, write: &Write) -> bool {
+    pub fn matches(&mut self, write: &Write) -> bool {
         if self.job.is_some() {
             // The marker identifies a batch even if its statement is shortened.
             return job(write) == self.job.as_deref();
@@ -91,7 +91,7 @@ impl Shape {
     }
 
     /// Names the writes that matched in part.
-    pub(crate) fn warning(&self) -> Option<String> {
+    pub fn warning(&self) -> Option<String> {
         let oldest = self.partial_matches.last()?;
         let mut ids = WriteId::list(self.partial_matches.iter().rev());
         let unnamed = self.partial_match_count - self.partial_matches.len();

@@ -19,16 +19,18 @@ pub struct Viewer {
 }
 
 impl Viewer {
-    pub(crate) fn may_see(&self, write: &Write) -> bool {
+    /// Whether the viewer may see a write.
+    pub fn may_see(&self, write: &Write) -> bool {
         self.sees_all || self.owns(write)
     }
 
-    pub(crate) fn may_undo(&self, write: &Write) -> bool {
+    /// Whether the viewer may undo a write.
+    pub fn may_undo(&self, write: &Write) -> bool {
         self.undoes_all || self.owns(write)
     }
 
     /// The time of the oldest write that its owner may see.
-    pub(crate) fn own_writes_since_ms(&self) -> i64 {
+    pub fn own_writes_since_ms(&self) -> i64 {
         self.now_ms.saturating_sub(OWN_WRITES_MS)
     }
 

@@ -209,7 +209,7 @@ impl Note {
     }
 
     /// Completes a sentence whose subject is the write.
-    pub(crate) fn predicate(&self) -> String {
+    pub fn predicate(&self) -> String {
         let Self { table, column, .. } = self;
         match self.kind() {
             NoteKind::Unknown => "made changes that were not recorded".to_owned(),
@@ -228,14 +228,15 @@ impl Note {
     }
 
     /// Whether the write may have changed any row of any table.
-    pub(crate) fn hides_all_rows(&self) -> bool {
+    pub fn hides_all_rows(&self) -> bool {
         matches!(
             self.kind(),
             NoteKind::Unknown | NoteKind::Restore | NoteKind::Script | NoteKind::Mount
         )
     }
 
-    pub(crate) fn is_reversible(&self) -> bool {
+    /// Whether the note is about a change that an undo can revert.
+    pub fn is_reversible(&self) -> bool {
         matches!(self.kind(), NoteKind::TableDropped | NoteKind::TableRecreated)
     }
 }
@@ -247,48 +248,49 @@ impl TableChanges {
     }
 
     /// Whether the changes have deleted or overwritten any of the user's values.
-    pub(crate) fn loses_values(&self) -> bool {
+    pub fn loses_values(&self) -> bool {
         !self.is_index && self.updated + self.deleted > 0
     }
 }
 
 impl Write {
     /// Decodes the tables to which the rows refer.
-    pub(crate) fn described_tables(&self) -> Result<Vec<Table>, Damaged> {
+    pub fn described_tables(&self) -> Result<Vec<Table>, Damaged> {
         let decode = |table: &TableChanges| Table::decode(&*table.description).map_err(|_| Damaged);
         self.tables.iter().map(decode).collect()
     }
 
     /// The tables with changed rows that users know as theirs.
-    pub(crate) fn changed_tables(&self) -> impl Iterator<Item = &TableChanges> {
+    pub fn changed_tables(&self) -> impl Iterator<Item = &TableChanges> {
         self.tables.iter().filter(|table| !table.is_index && table.rows() > 0)
     }
 
     /// The tables whose data the write concerns, possibly with repetitions.
-    pub(crate) fn data_table_names(&self) -> impl Iterator<Item = &String> {
+    pub fn data_table_names(&self) -> impl Iterator<Item = &String> {
         let changed = self.tables.iter().filter(|table| table.rows() > 0).map(|table| &table.name);
         changed.chain(self.notes.iter().map(|note| &note.table).filter(|name| !name.is_empty()))
     }
 
     /// The tables whose data or definitions the write concerns, possibly with repetitions.
-    pub(crate) fn table_names(&self) -> impl Iterator<Item = &String> {
+    pub fn table_names(&self) -> impl Iterator<Item = &String> {
         let objects = self.schema_events.iter().flat_map(SchemaEvent::objects);
         self.data_table_names().chain(objects.map(|object| &object.table))
     }
 
-    pub(crate) fn changes_schema(&self) -> bool {
+    /// Whether the write has changed the schema.
+    pub fn changes_schema(&self) -> bool {
         self.notes.iter().any(|note| note.kind() == NoteKind::SchemaChanged || note.is_reversible())
     }
 
     /// Whether the write has changed definitions that its record does not hold.
-    pub(crate) fn lacks_definitions(&self) -> bool {
+    pub fn lacks_definitions(&self) -> bool {
         let events = &self.schema_events;
         self.changes_schema()
             && (events.is_empty() || events.iter().any(|event| event.is_incomplete))
     }
 
     /// A copy that keeps neither the rows nor the buffer of its page in memory.
-    pub(crate) fn without_rows(&self) -> Self {
+    pub fn without_rows(&self) -> Self {
         let mut summary = Self { rows: Bytes::new(), chunks: Vec::new(), ..self.clone() };
         for table in &mut summary.tables {
             table.description = Bytes::copy_from_slice(&table.description);
@@ -296,21 +298,23 @@ impl Write {
         summary
     }
 
-    pub(crate) fn row_count(&self) -> u64 {
+    /// The number of changed rows.
+    pub fn row_count(&self) -> u64 {
         self.changed_tables().map(TableChanges::rows).sum()
     }
 
     /// The uncompressed size of the changes.
-    pub(crate) fn row_bytes(&self) -> u64 {
+    pub fn row_bytes(&self) -> u64 {
         self.chunks.iter().map(|chunk| chunk.length).sum::<u64>() + self.rows.len() as u64
     }
 
-    pub(crate) fn has_note(&self, kind: NoteKind) -> bool {
+    /// Whether the write has a note of this kind.
+    pub fn has_note(&self, kind: NoteKind) -> bool {
         self.notes.iter().any(|note| note.kind() == kind)
     }
 
     /// The user, if the origin is known. An anonymous client has the empty name.
-    pub(crate) fn user(&self) -> Option<&str> {
+    pub fn user(&self) -> Option<&str> {
         self.origin.as_ref().map(|origin| origin.user.as_str())
     }
 }

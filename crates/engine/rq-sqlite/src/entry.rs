@@ -7,8 +7,8 @@
 
 use std::{fmt, time::Duration};
 
-use rq_history::undo::UndoEntry;
 use rq_sql::{ErrorKind, Origin, Outcome, RowChange, SqlError, Statement, messages::SpaceExceeded};
+use rq_undo::plan::UndoEntry;
 use rusqlite::ffi;
 
 use crate::{

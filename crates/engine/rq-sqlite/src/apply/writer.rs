@@ -12,7 +12,7 @@ mod preparation;
 
 use std::{path::PathBuf, sync::Arc};
 
-use rq_history::undo::UndoEntry;
+use rq_undo::plan::UndoEntry;
 use rusqlite::ffi;
 use thiserror::Error;
 

@@ -2,7 +2,7 @@
 
 use std::{io, path::Path, sync::Arc, time::Duration};
 
-use rq_history::{Chunk, Write, undo::UndoEntry};
+use rq_history::{Chunk, Write};
 use rq_sql::{Column, End, Outcome, ResultSink, SinkError, Statement, ValueRef};
 use rq_sqlite::{
     Applied, ApplyError, Budget, ChangeListener, Database, Entry, EntryId, EntryRequest,
@@ -10,6 +10,7 @@ use rq_sqlite::{
     OpenError, Operation, Options, PageCommit, Query, QueryEnd, Settings, SpaceLimit,
     WriterOptions,
 };
+use rq_undo::plan::UndoEntry;
 use tempfile::TempDir;
 
 /// An owned form of `Operation`.

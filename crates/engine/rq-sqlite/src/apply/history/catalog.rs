@@ -7,11 +7,9 @@ use std::{
     mem::MaybeUninit,
 };
 
-use rq_history::{
-    row::{Column, Table},
-    undo::ExternalIndex,
-};
+use rq_history::row::{Column, Table};
 use rq_sql::token::tokens;
+use rq_undo::plan::ExternalIndex;
 use rusqlite::{Connection, ffi};
 
 unsafe extern "C" {

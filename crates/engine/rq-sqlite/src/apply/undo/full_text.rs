@@ -2,8 +2,8 @@
 //!
 //! The `_docsize` table shows which documents are indexed. Removing any other document would corrupt the index.
 
-use rq_history::undo::{ExternalIndex, IndexUpdate, Membership};
 use rq_sql::{Value, ValueRef, quote_identifier};
+use rq_undo::plan::{ExternalIndex, IndexUpdate, Membership};
 use rusqlite::{Connection, ffi};
 
 use super::{compile, execute, query, rows::MovedRows};

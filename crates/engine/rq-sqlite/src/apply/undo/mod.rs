@@ -11,11 +11,9 @@ mod rows;
 mod steps;
 pub(crate) mod trial;
 
-use rq_history::{
-    Definition, Note, NoteKind, row,
-    undo::{TrialResult, UndoEntry},
-};
+use rq_history::{Definition, Note, NoteKind, row};
 use rq_sql::{ValueRef, quote_identifier};
+use rq_undo::plan::{TrialResult, UndoEntry};
 use rusqlite::{config::DbConfig, ffi};
 
 use self::rows::RowWriter;

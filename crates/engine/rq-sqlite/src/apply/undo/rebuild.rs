@@ -5,11 +5,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use rq_history::{
-    row::{Cell, Change, KeyHash, Operation, Side, Table},
-    undo::{Misfit, TableCopy, TrialResult, UndoEntry},
-};
+use rq_history::row::{Cell, Change, KeyHash, Operation, Side, Table};
 use rq_sql::{ValueRef, quote_identifier};
+use rq_undo::plan::{Misfit, TableCopy, TrialResult, UndoEntry};
 use rusqlite::ffi;
 
 use super::{compile, malformed, query};

@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use rq_history::{
-    WriteId,
-    undo::{Link, Misfit, ReferenceCheck, Schema},
-};
+use rq_history::WriteId;
 use rq_sql::quote_identifier;
+use rq_undo::plan::{Link, Misfit, ReferenceCheck, Schema};
 use rusqlite::Connection;
 
 use super::{execute, rows::equality};

@@ -1,11 +1,9 @@
 //! Runs the steps that roll a schema back. The history records them as it does any migration, so
 //! that the undo can be undone.
 
-use rq_history::{
-    Note, NoteKind,
-    undo::{Action, Misfit, Step, TrialResult, UndoEntry},
-};
+use rq_history::{Note, NoteKind};
 use rq_sql::{ValueRef, quote_identifier};
+use rq_undo::plan::{Action, Misfit, Step, TrialResult, UndoEntry};
 use rusqlite::ffi;
 
 use super::{compile, define, execute, malformed, rebuild, watch};

@@ -3,9 +3,11 @@
 use rq_history::{
     Definition,
     row::{RowKey, Table},
-    undo::{Checks, Database, ForeignKey, Plan, Planner, Schema, Step, TrialResult, UndoEntry},
 };
 use rq_sql::{Value, quote_identifier};
+use rq_undo::plan::{
+    Checks, Database, ForeignKey, Plan, Planner, Schema, Step, TrialResult, UndoEntry,
+};
 use rusqlite::Connection;
 
 use super::{

@@ -1,21 +1,19 @@
 //! Finds the rows that a migration has lost and the references that it has broken, and collects
-//! the findings of `lost_values`, `broken_objects` and `rq_history::equivalence`.
+//! the findings of `lost_values`, `broken_objects` and `rq_undo::equivalence`.
 //!
 //! A migration may rename a table, renumber its rows, or convert its keys. So a row counts as kept if the new table has
 //! its key, or else its other values.
 
 use std::collections::BTreeMap;
 
-use rq_history::{
-    document::RowCounts,
-    equivalence::{KeptTable, LostObject, SchemaPart, default_value, lost_objects},
-};
+use rq_history::document::RowCounts;
 use rq_sql::{
     Value,
     literal::quote_text,
     quote_identifier,
     schema::{ObjectKind, is_migration_journal},
 };
+use rq_undo::equivalence::{KeptTable, LostObject, SchemaPart, default_value, lost_objects};
 
 use super::{
     Comparison, DiffError, Difference,

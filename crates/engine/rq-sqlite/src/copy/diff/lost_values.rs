@@ -6,10 +6,10 @@ use std::{collections::BTreeMap, mem::discriminant};
 
 use rq_history::{
     document::{RowValues, to_json},
-    equivalence::{RenameSearch, default_value},
     row::is_identical,
 };
 use rq_sql::{Value, ValueRef};
+use rq_undo::equivalence::{RenameSearch, default_value};
 
 use super::{
     Comparison, DiffError,

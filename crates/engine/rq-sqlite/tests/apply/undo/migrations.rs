@@ -374,7 +374,7 @@ fn a_plan_and_its_undo_have_the_same_limits() {
             let id = engine.write(sql);
             let limits = std::mem::replace(
                 &mut engine.limits,
-                rq_history::undo::UndoLimits { memory_bytes, entry_bytes },
+                rq_undo::plan::UndoLimits { memory_bytes, entry_bytes },
             );
             for options in ["--dry-run", "", "--table posts --as saved"] {
                 let result = engine.undo(&format!("{id} {options}"));

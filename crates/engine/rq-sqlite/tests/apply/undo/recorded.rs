@@ -11,11 +11,13 @@ use std::{
 use rq_history::{
     Chunk, Filter, Page, Viewer, Write, WriteId,
     document::{HistoryRequest, UndoOutcome, UndoReport, UndoRequest, WriteList},
-    listing::{Listing, Visitor},
-    undo::{Plan, Planner, Selection, UndoLimits, advice::ways},
 };
 use rq_sql::{Outcome, Value, messages::SpaceExceeded};
 use rq_sqlite::{HistorySink, Settings, SpaceLimit, UndoError};
+use rq_undo::{
+    listing::{Listing, Visitor},
+    plan::{Plan, Planner, Selection, UndoLimits, advice::ways},
+};
 
 use super::oracle::{Subject, UndoResult};
 use crate::harness::{Engine, Item, UNLIMITED, Work, transaction, unified};
@@ -79,7 +81,7 @@ impl RecordedEngine {
             let mark = entry.mark.clone();
             self.logged_bytes = entry.rows.len();
             for step in &entry.first_steps {
-                if let Some(rq_history::undo::Action::Rebuild(copy)) = &step.action {
+                if let Some(rq_undo::plan::Action::Rebuild(copy)) = &step.action {
                     self.logged_bytes += copy.restored_values.len();
                 }
             }

@@ -1,11 +1,12 @@
 //! The protobuf messages of a command. They are a stored format, so internal types are converted and never serialized.
 
-use rq_history::{Origin, undo::UndoEntry};
+use rq_history::Origin;
 use rq_sql::{Parameter, Statement, Value};
 use rq_sqlite::{
     Budget, EntryRequest, Maintenance, Mode, OLDEST_RULES, PathLink, Settings, ShrinkStep,
     SpaceLimit,
 };
+use rq_undo::plan::UndoEntry;
 
 use super::{
     Command, CommandError, Work, pages,

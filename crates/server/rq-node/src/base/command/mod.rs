@@ -39,7 +39,7 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message as _;
-use rq_history::{Origin, undo::UndoEntry};
+use rq_history::Origin;
 use rq_sql::{Statement, Value};
 use rq_sqlite::{
     Budget, EXTENSIONS, Entry, EntryId, EntryRequest, EntryTransaction, IdFloor, IdReservations,
@@ -47,6 +47,7 @@ use rq_sqlite::{
     RULES_8, RULES_10, SESSIONS, Settings, SpaceLimit, UNDO, WalSize, statement_rules,
     versioned_extensions,
 };
+use rq_undo::plan::UndoEntry;
 
 pub(crate) use self::message::{CellMessage, StatementMessage, ValueMessage};
 use crate::base::{

@@ -13,12 +13,14 @@ use prost::Message as _;
 use rq_history::{
     Damaged, Filter, Page, Shape, Viewer, Write,
     document::{Criteria, HistoryRequest, WriteList},
-    listing::{Listing, ShapeLookup, Visitor},
     status::timestamp,
-    undo::UndoLimits,
 };
 use rq_security::Credentials;
 use rq_storage::Execution;
+use rq_undo::{
+    listing::{Listing, ShapeLookup, Visitor},
+    plan::UndoLimits,
+};
 
 use crate::{
     Error,

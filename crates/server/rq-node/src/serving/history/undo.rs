@@ -9,12 +9,12 @@ use prost::Message as _;
 use rq_history::{
     Viewer, WriteId,
     document::{UndoOutcome, UndoReport, UndoRequest},
-    undo::{Plan, Planner, Selection, UndoEntry},
 };
 use rq_security::Credentials;
 use rq_sqlite::{
     EntryRequest, LocalError, Mode, RULES_8, UNDO, UndoError, Writer, versioned_extensions,
 };
+use rq_undo::plan::{Plan, Planner, Selection, UndoEntry};
 
 use super::search::Search;
 use crate::{

@@ -5,9 +5,9 @@ use std::time::Duration;
 use rq_history::{
     WriteId,
     document::{Criteria, Refusal, UndoReport, UndoRequest},
-    undo::advice::{Purpose, Way},
 };
 use rq_sql::schema::is_migration_journal;
+use rq_undo::plan::advice::{Purpose, Way};
 
 use super::text;
 use crate::{Context, command_line, commands::archive::store};

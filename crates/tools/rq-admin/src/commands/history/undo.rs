@@ -13,7 +13,6 @@ use rq_client::{Client, Effect, Request, Response};
 use rq_history::{
     WriteId,
     document::{Refusal, UndoOutcome, UndoReport, UndoRequest},
-    undo::advice::ways,
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -21,6 +20,7 @@ use rq_terminal::{
     status_line::Phase,
     terminal::{self, Danger},
 };
+use rq_undo::plan::advice::ways;
 use serde_json::json;
 
 use super::{advice::explain, text};

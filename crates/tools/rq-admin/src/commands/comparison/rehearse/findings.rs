@@ -1,11 +1,9 @@
 //! Describes the damage of a migration, as a list of findings and as JSON.
 
-use rq_history::{
-    document::{literal, to_json},
-    equivalence::{LostObject, SchemaPart},
-};
+use rq_history::document::{literal, to_json};
 use rq_sql::schema::ObjectKind;
 use rq_sqlite::{BrokenObject, Damage, LostValues, ValueChange, Violation};
+use rq_undo::equivalence::{LostObject, SchemaPart};
 use serde_json::{Value, json};
 
 use crate::commands::history::text::{self, quantity};
