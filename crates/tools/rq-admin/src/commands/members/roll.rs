@@ -32,6 +32,8 @@ use crate::{
 
 /// How much longer a hold lasts than the drain and the restart may take.
 const HOLD_MARGIN: Duration = Duration::from_secs(60);
+/// After this time, the log says what a restarted node still lacks.
+const QUIET_WAIT: Duration = Duration::from_secs(30);
 /// The exit code with which `ssh` reports a lost connection. The remote command may still run.
 const SSH_FAILURE: i32 = 255;
 
@@ -277,6 +279,7 @@ impl Rollout<'_> {
         let mut waiting = WaitIndicator::begin(self.context.progress());
         let mut obstacle = Failure::new(Exit::NotReady, "it did not respond in time");
         let (mut healthy_since, mut first_start) = (None, None);
+        let mut explain_at = Some(Instant::now() + QUIET_WAIT);
         loop {
             let limit =
                 if healthy_since.is_some() { Instant::now() + self.within } else { deadline };
@@ -300,8 +303,10 @@ impl Rollout<'_> {
                 Ok(Err(failure)) if failure.exit == Exit::Unauthorized => return Err(failure),
                 Ok(Err(failure)) => {
                     let reason = format!("waiting for node {id}: {}", failure.message);
-                    // Waiting for a restart is normal, so logs get the reason only of a relapse.
-                    if healthy_since.is_some() {
+                    // Waiting for a restart is normal, so logs get the reason only of a relapse, and
+                    // of a wait that has become long.
+                    let is_overdue = explain_at.take_if(|time| Instant::now() >= *time).is_some();
+                    if healthy_since.is_some() || is_overdue {
                         waiting = WaitIndicator::begin(self.context.progress());
                         self.context.say(&reason);
                     }
@@ -329,8 +334,26 @@ impl Rollout<'_> {
         findings.retain(|finding| self.baseline.is_worsened_by(finding));
         let unverified = roll_findings::unverified_stores(member).into_iter();
         findings.extend(unverified.filter(|finding| !self.baseline.explains(finding)));
-        findings.retain(|finding| !is_accepted(finding.kind));
+        let outage = self.store_outage(&cluster, id);
+        findings.retain(|finding| outage.is_worsened_by(finding) && !is_accepted(finding.kind));
         if findings.is_empty() { Ok(cluster) } else { Err(worsened(id, &findings)) }
+    }
+
+    /// The failures of stores that no restart can have caused, because a node that still runs its
+    /// old process has them too. Such a node may notice an outage only after the roll has begun.
+    fn store_outage(&self, cluster: &Cluster, restarting: &str) -> Baseline {
+        let is_untouched = |member: &&Member| {
+            let id = member.node.id.as_str();
+            // An earlier run may have restarted the nodes that this run leaves out.
+            let may_be_restarted = if self.args.baseline.is_some() {
+                self.pending.iter().all(|step| step.id != id)
+            } else {
+                self.restarted.iter().any(|node| node["id"] == id)
+            };
+            id != restarting && !may_be_restarted
+        };
+        let untouched = cluster.members.iter().filter(is_untouched);
+        Baseline::of(&Vec::from_iter(untouched.flat_map(roll_findings::failing_stores)))
     }
 
     /// Checks that a new process serves the node's role and has caught up, and that its drain has ended.

@@ -111,6 +111,15 @@ pub(super) fn unverified_stores(member: &Member) -> Vec<Finding> {
     findings
 }
 
+/// The stores whose failure a member reports.
+pub(super) fn failing_stores(member: &Member) -> Vec<Finding> {
+    let impairments = member.state.iter().flat_map(|state| &state.impairments);
+    impairments
+        .filter(|impairment| impairment.kind == ImpairmentKind::StoreFailing)
+        .filter_map(|impairment| of_impairment(&member.node.id, impairment))
+        .collect()
+}
+
 /// The findings in the status of the members, and in `more` problems.
 pub(super) fn from_status(cluster: &Cluster, more: Vec<Problem>) -> Vec<Finding> {
     let mut findings: Vec<_> = cluster.members.iter().flat_map(of_member).collect();
