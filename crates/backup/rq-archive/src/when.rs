@@ -2,7 +2,11 @@
 
 use std::{str::FromStr, time::Duration};
 
-use jiff::{Span, Timestamp, civil::DateTime, tz::TimeZone};
+use jiff::{
+    Span, Timestamp,
+    civil::{DateTime, Time},
+    tz::TimeZone,
+};
 use rq_text::duration::GoDuration;
 
 /// Three durations in ascending order, like `5m,1h,1d`.
@@ -52,12 +56,35 @@ impl FromStr for At {
             .or_else(|| text.parse().ok().map(Self::Index))
             .or_else(|| text.strip_prefix("tx")?.parse().ok().map(Self::Txid))
             .or_else(|| time(text, Timestamp::now(), TimeZone::system).map(Self::Time));
+        if let (None, Some(advice)) = (&at, complete(text, Timestamp::now(), TimeZone::system)) {
+            return Err(advice);
+        }
         at.ok_or_else(|| match text.parse::<DateTime>() {
             Ok(_) if !text.contains(':') => format!("the time of day and the time zone are missing; use a time such as {text}T10:00Z"),
             Ok(_) if !text.contains(['+', '[']) => format!("the time zone is missing; use \"{text}Z\" for UTC, or an offset as in \"{text}+01:00\""),
             _ => "use a time such as 2026-11-20T10:00Z, \"2026-11-20 11:00:00 +01:00\" or \"10 minutes ago\"; an archive also accepts a Raft index such as 5012, a restore point such as tx5012, or latest".to_owned(),
         })
     }
+}
+
+/// The value to use instead of a bare duration or a bare time of day. Neither is accepted, because
+/// the first may be the name of a hold, and the second has no zone.
+fn complete(text: &str, now: Timestamp, local: impl Fn() -> TimeZone) -> Option<String> {
+    if !text.contains(':') {
+        let earlier = format!("{text} ago");
+        time(&earlier, now, &local)?;
+        return Some(format!("for the time that long ago, use \"{earlier}\""));
+    }
+    let of_day =
+        ["%H:%M", "%H:%M:%S"].iter().find_map(|format| Time::strptime(format, text).ok())?;
+    let mut latest = now.to_zoned(local()).with().time(of_day).build().ok()?;
+    if latest.timestamp() > now {
+        latest = latest.yesterday().ok()?;
+    }
+    let value = latest.strftime("%Y-%m-%dT%H:%M:%S%:z");
+    Some(format!(
+        "the date and the time zone are missing; for the last {text} in local time, use {value}"
+    ))
 }
 
 /// Parses a time with a zone, a time before `now`, or a time as `rqd` logs it, which is in the `local` zone.
@@ -113,6 +140,22 @@ mod tests {
         for text in ["2026-12-26 21:05:00", "2026-12-26T21:05", "2026-12-26"] {
             assert!(text.parse::<At>().unwrap_err().contains("time zone"), "{text}");
         }
+    }
+
+    #[test]
+    fn an_incomplete_time_gets_a_value_that_is_accepted() {
+        let now = "2026-12-26T09:15:00Z".parse().unwrap();
+        let local = || TimeZone::fixed(jiff::tz::offset(2));
+        for (text, expected) in [
+            ("1h", "2026-12-26T08:15:00Z"),
+            ("10:00", "2026-12-26T08:00:00Z"),
+            ("12:00", "2026-12-25T10:00:00Z"),
+        ] {
+            let advice = complete(text, now, local).unwrap();
+            let value = advice.rsplit_once("use ").unwrap().1.trim_matches('"');
+            assert_eq!(time(value, now, local), expected.parse().ok(), "{advice}");
+        }
+        assert_eq!(complete("before-upgrade", now, local), None);
     }
 
     #[test]

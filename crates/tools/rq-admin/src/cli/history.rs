@@ -13,7 +13,7 @@ use rq_history::{WriteId, document::Criteria};
 /// The conditions that choose writes.
 #[derive(Args, Clone, Debug, Default)]
 pub struct WriteFilters {
-    /// Only writes at or after this time, like 10:00, "1 hour ago" or 2026-11-20T10:00Z. Without a zone, local time
+    /// Only writes at or after this time, like 10:00, 1h for one hour ago, or 2026-11-20T10:00Z. Without a zone, local time
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub since: Option<Timestamp>,
     /// Only writes at or before this time
@@ -145,9 +145,16 @@ fn time(text: &str) -> Result<Timestamp, &'static str> {
     if let Ok(At::Time(time)) = text.parse() {
         return Ok(time);
     }
-    local_time(text.trim(), &Zoned::now()).ok_or(
-        "use a time such as 10:00, \"1 hour ago\", \"2026-11-20 10:00\" or 2026-11-20T10:00Z",
-    )
+    if let Some(time) = local_time(text.trim(), &Zoned::now()) {
+        return Ok(time);
+    }
+    // The history has no future, so a duration means that long ago.
+    match format!("{text} ago").parse() {
+        Ok(At::Time(time)) if !text.contains(':') => Ok(time),
+        _ => Err(
+            "use a time such as 10:00, \"1 hour ago\", 2w, \"2026-11-20 10:00\" or 2026-11-20T10:00Z",
+        ),
+    }
 }
 
 /// Includes all of a whole second, because `history` prints no fractions.
@@ -172,6 +179,18 @@ fn local_time(text: &str, now: &Zoned) -> Option<Timestamp> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_duration_means_that_long_ago() {
+        for (text, seconds) in [("1h", 3600), ("2w", 14 * 86_400), ("90 minutes", 5400)] {
+            let before = Timestamp::now().as_second();
+            let now = time(text).unwrap().as_second() + seconds;
+            assert!((before..=Timestamp::now().as_second()).contains(&now), "{text}");
+        }
+        for text in ["", "12", "-1h", "25:00:00", "soon"] {
+            assert!(time(text).is_err(), "{text}");
+        }
+    }
 
     #[test]
     fn a_time_without_a_zone_is_local() {
