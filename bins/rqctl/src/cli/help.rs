@@ -11,6 +11,23 @@ const EXAMPLES: &str = include_str!("examples.txt");
 /// Replaces the list of global options in the help of a command.
 const GLOBAL_OPTIONS: &str = "Global options (--host, --output, --yes and more): see rqctl help connection, rqctl help options";
 
+/// The start of the help of `rqctl` itself.
+const COMMON_TASKS: &str = "\
+Common tasks:
+  Check the cluster   rqctl status, rqctl top, rqctl doctor
+  Back up             rqctl backup create FILE, rqctl backup verify FILE
+  Restart or remove   rqctl node roll -- COMMAND, rqctl node remove ID
+  Change much data    rqctl rehearse FILE, rqctl batch SQL, rqctl shrink
+  Find a mistake      rqctl history --since 1h
+  Get instructions    rqctl runbook
+
+To get data back:
+  rqctl undo          reverts some writes, and keeps all later ones
+  rqctl restore run   returns the database or some tables to a backup or a point in time
+  rqctl load          runs a SQL script, imports rows, or replaces the database with a file
+  rqctl boot          fills a single node from a SQLite file, which is the fastest way to start
+  rqctl recover       repairs a cluster that has lost its quorum, or is stuck on a log entry";
+
 /// The headings in the help of `rqctl` itself, each with its commands.
 const TASKS: [(&str, &[&str]); 10] = [
     ("Set up a cluster", &["demo", "init", "user", "tls"]),
@@ -42,7 +59,7 @@ pub(super) fn for_overview(root: Command) -> Command {
         task.render_help().ansi().to_string()
     });
     let template = format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}\n\
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{COMMON_TASKS}\n\n{}\n\
          For a command's examples and options, run: rqctl help COMMAND\n\n{{all-args}}{{after-help}}",
         sections.join("\n")
     );
@@ -107,6 +124,17 @@ mod tests {
             for name in command().get_subcommands().map(Command::get_name) {
                 assert_eq!(help.matches(&format!("\n  {name}  ")).count(), 1, "{name}:\n{help}");
             }
+        }
+    }
+
+    #[test]
+    fn the_first_screen_names_the_common_commands() {
+        let help = parse(["rqctl", "--help"].map(Into::into)).unwrap_err().to_string();
+        let first_screen = Vec::from_iter(help.lines().take(24)).join("\n");
+        assert!(first_screen.contains(COMMON_TASKS), "{help}");
+        for mention in COMMON_TASKS.split("rqctl ").skip(1) {
+            let name = mention.split([' ', ',', '\n']).next().unwrap();
+            assert!(command().find_subcommand(name).is_some(), "{name}");
         }
     }
 

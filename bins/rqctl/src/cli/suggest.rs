@@ -65,11 +65,42 @@ pub(super) fn with_suggestions(
         error.remove(ContextKind::SuggestedSubcommand);
         found.iter().map(|command| format!("did you mean 'rqctl {command}'?").into()).collect()
     };
+    if found.is_empty()
+        && !has_similar
+        && let Some(line) = group.and_then(|group| with_usual_command(group, &words, position))
+    {
+        tips.insert(0, format!("did you mean: {line}").into());
+    }
     if is_sql {
         tips.insert(0, format!("to run SQL, use the shell: {shell}").into());
     }
     error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
     error
+}
+
+/// Completes a command line in which the word at `position` is a value, but the `group` needs a
+/// command first, as in `rqctl restore FILE`.
+fn with_usual_command(group: &Command, words: &[&str], position: usize) -> Option<String> {
+    let value = *words.get(position)?;
+    let is_place = value.contains(['/', '.']);
+    let is_number = value.starts_with(|first: char| first.is_ascii_digit());
+    let missing = match group.get_name() {
+        "restore" if is_place => "run",
+        "backup" if is_place => "create",
+        "archive" if is_place => "show",
+        "store" if is_place => "check",
+        "node" => "show",
+        "leader" => "transfer",
+        "history" if is_number && value.contains(char::is_alphabetic) => "--since",
+        "history" if is_number => "show",
+        _ => return None,
+    };
+    // An address may contain a password.
+    if words.iter().any(|word| word.contains('@') && *word != value) {
+        return Some(rq_text::command_line(&["rqctl", group.get_name(), missing, value]));
+    }
+    let (before, after) = words.split_at(position);
+    Some(rq_text::command_line(&[&["rqctl"], before, &[missing], after].concat()))
 }
 
 /// Whether an unknown command looks like a statement, or like a command that would run one.

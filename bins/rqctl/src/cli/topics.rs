@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn the_listed_topics_have_what_the_overview_omits() {
         let overview = help(&["--help"]);
-        assert!(overview.contains(LIST) && overview.lines().count() < 90, "{overview}");
+        assert!(overview.contains(LIST) && overview.lines().count() < 105, "{overview}");
         let root = command();
         let mut topics = String::new();
         for name in LIST.lines().skip(1).filter_map(|line| line.split_whitespace().next()) {
