@@ -100,6 +100,8 @@ fn allow_only(
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write as _;
+
     use super::*;
 
     #[test]
@@ -114,10 +116,14 @@ mod tests {
                 confinement.gaps
             });
             let gaps = confining.join().unwrap();
-            if !gaps.concat().contains("needs Linux 6.7") {
-                assert_eq!(gaps.len(), expected, "{gaps:?}");
-                assert!(gaps.iter().all(|gap| gap.contains("port 443")), "{gaps:?}");
+            if gaps.concat().contains("needs Linux 6.7") {
+                // A test cannot skip itself. This bypasses the capture, and `.ci/run` reports it.
+                let line =
+                    b"\ntest confined web ports ... ignored (skipped: no Landlock for TCP)\n";
+                return std::io::stdout().write_all(line).unwrap();
             }
+            assert_eq!(gaps.len(), expected, "{gaps:?}");
+            assert!(gaps.iter().all(|gap| gap.contains("port 443")), "{gaps:?}");
         }
     }
 }
