@@ -104,6 +104,7 @@ pub enum Backup {
 
 /// The arguments of `rqctl backup create`.
 #[derive(Args, Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent switch")]
 pub struct BackupCreate {
     /// File, URL (`s3://BUCKET/NAME`, `gs://BUCKET/NAME`, `az://CONTAINER/NAME`, `sftp://HOST/PATH`,
     /// `webdavs://HOST/PATH`), or - for standard output. For a

@@ -102,7 +102,7 @@ async fn install(
         last_log_id: Some(log_id(applied)),
         last_membership: membership::stored(arrival.state.membership.as_ref())?,
     };
-    let snapshot = Snapshot { meta, snapshot: DurableFile::Received(arrival) };
+    let snapshot = Snapshot { meta, snapshot: DurableFile::Received(Box::new(arrival)) };
     let installed = raft.install_full_snapshot(vote, snapshot).await;
     let response =
         installed.map_err(|fatal| format!("Raft is not running on that node: {fatal}"))?;

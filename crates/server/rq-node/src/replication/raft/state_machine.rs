@@ -40,7 +40,7 @@ pub(crate) enum DurableFile {
     /// The database of this node, from which its pages can be read. It may be ahead of the snapshot's last entry.
     Own(Readers),
     /// A file received from another node.
-    Received(Arrival),
+    Received(Box<Arrival>),
 }
 
 /// The state machine as openraft uses it; cheap to clone.
@@ -178,7 +178,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         snapshot: DurableFile,
     ) -> Result<(), io::Error> {
         let arrival = match snapshot {
-            DurableFile::Received(arrival) => arrival,
+            DurableFile::Received(arrival) => *arrival,
             DurableFile::Own(_) => {
                 let reason = "the current database cannot be installed as a snapshot";
                 return Err(io::Error::new(io::ErrorKind::Unsupported, reason));

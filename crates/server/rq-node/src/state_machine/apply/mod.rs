@@ -114,7 +114,7 @@ enum Message {
     Resume,
     /// Wakes the thread for a borrower.
     Lend,
-    Install(Arrival, oneshot::Sender<Result<StoredState, String>>),
+    Install(Box<Arrival>, oneshot::Sender<Result<StoredState, String>>),
     /// The last message of an orderly stop.
     Close,
 }
@@ -235,7 +235,7 @@ impl Applier {
             }
             Driver::Thread(threaded) => {
                 let (done, installed) = oneshot::channel();
-                let message = Message::Install(arrival, done);
+                let message = Message::Install(Box::new(arrival), done);
                 threaded.send(message).ok_or_else(stopped)?;
                 installed.await.map_err(|_| stopped())?
             }

@@ -170,7 +170,7 @@ impl RaftStateMachine<TypeConfig> for Orderly {
         meta: &SnapshotMetaOf<TypeConfig>,
         snapshot: DurableFile,
     ) -> Result<(), io::Error> {
-        let received = DurableFile::Received(self.receive(snapshot));
+        let received = DurableFile::Received(Box::new(self.receive(snapshot)));
         self.machine.lock().await.install_snapshot(meta, received).await
     }
 

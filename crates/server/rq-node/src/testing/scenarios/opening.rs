@@ -35,7 +35,7 @@ fn named(directory: &Path, node_id: &str) -> Options {
 
 /// Asserts that opening fails and leaves the files unchanged.
 async fn refusal(options: Options) -> OpenError {
-    refusal_on(options, Environment::real()).await
+    Box::pin(refusal_on(options, Environment::real())).await
 }
 
 async fn refusal_on(options: Options, environment: Environment) -> OpenError {
