@@ -1,4 +1,4 @@
-//! Draws the terminal sessions in `README.md` from the real programs. `UPDATE=1` rewrites the files.
+//! Draws the terminal sessions in `README.md` and the tutorial from the real programs. `UPDATE=1` rewrites the files.
 
 use std::{collections::BTreeSet, fmt::Write as _, fs};
 

@@ -211,26 +211,24 @@ pub(super) fn the_documented_shell_commands_survive_a_failover() {
     let [rqctl_directory, rqd_directory] =
         [binaries::rqctl(), binaries::rqd()].map(|it| it.parent().unwrap().display());
     let path = format!("{rqctl_directory}:{rqd_directory}:{}", env::var("PATH").unwrap());
-    for (document, result) in [("README.md", "still here"), ("man/tutorial.md", "100")] {
-        let home = tempfile::tempdir().unwrap();
-        let command = |script: &str| {
-            let mut sh = Command::new("sh");
-            sh.args(["-ec", script]).current_dir(home.path()).env_clear().env("PATH", &path);
-            sh.env("HOME", home.path()).env("TMPDIR", home.path());
-            sh
-        };
-        let mut demo = Process::start_command(command("exec rqctl demo --no-shell --mount mnt"));
-        wait_until("the demo is mounted", || {
-            assert!(demo.try_wait().is_none(), "{:?}", demo.stderr());
-            demo.stdout().concat().contains("sqlite3 mnt/app.db")
-        });
-        let blocks = manual::blocks(&manual::read(document), "sh");
-        let block = blocks.iter().find(|lines| lines.concat().starts_with("sqlite3 mnt/app.db"));
-        let output = text_of(&command(&block.unwrap().join("\n")).output().unwrap()).unwrap();
-        assert!(output.contains("was killed"), "{document}: {output}");
-        assert!(output.lines().any(|line| line == result), "{document}: {output}");
-        demo.signal(Signal::TERM);
-        wait_until("the demo exits", || demo.try_wait().is_some());
-        assert!(!home.path().join("mnt/app.db").exists());
-    }
+    let home = tempfile::tempdir().unwrap();
+    let command = |script: &str| {
+        let mut sh = Command::new("sh");
+        sh.args(["-ec", script]).current_dir(home.path()).env_clear().env("PATH", &path);
+        sh.env("HOME", home.path()).env("TMPDIR", home.path());
+        sh
+    };
+    let mut demo = Process::start_command(command("exec rqctl demo --no-shell --mount mnt"));
+    wait_until("the demo is mounted", || {
+        assert!(demo.try_wait().is_none(), "{:?}", demo.stderr());
+        demo.stdout().concat().contains("sqlite3 mnt/app.db")
+    });
+    let blocks = manual::blocks(&manual::read("man/tutorial.md"), "sh");
+    let block = blocks.iter().find(|lines| lines.concat().starts_with("sqlite3 mnt/app.db"));
+    let output = text_of(&command(&block.unwrap().join("\n")).output().unwrap()).unwrap();
+    assert!(output.contains("was killed"), "{output}");
+    assert!(output.lines().any(|line| line == "100"), "{output}");
+    demo.signal(Signal::TERM);
+    wait_until("the demo exits", || demo.try_wait().is_some());
+    assert!(!home.path().join("mnt/app.db").exists());
 }
