@@ -92,8 +92,8 @@ pub(super) fn the_runbook_rehearses_django() {
     let mount = Mount::start(&hosts(&node), &[]);
     let run = |script: &str| run(&node, &mount.path(""), script);
     let project = fs::read_to_string(source("mount_django").join("app.py")).unwrap();
-    let runbook = include_str!("../../../man/runbooks/migration.md");
-    let line = |start: &str| runbook.lines().find(|line| line.starts_with(start)).unwrap();
+    let guide = include_str!("../../../man/schema.md");
+    let line = |start: &str| guide.lines().find(|line| line.starts_with(start)).unwrap();
     let setting = line("\"NAME\"").replace("/srv/db", "mnt");
     let project = project.replace("\"NAME\": sys.argv.pop(1),", &setting);
     fs::write(mount.path("manage.py"), project.replace("import sys", "import os")).unwrap();

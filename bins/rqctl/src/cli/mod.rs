@@ -125,7 +125,7 @@ pub enum Command {
     /// Run a migration on a temporary copy, and show what it would change and lose
     ///
     /// Exits with code 3 if the migration fails, and with 8 if it loses rows or, with --strict, loses or breaks
-    /// anything. See: rqctl manual diff
+    /// anything. See: rqctl manual schema
     Rehearse(Rehearse),
     /// Watch the nodes, the slowest statements, running reads and open transactions on one live screen
     ///

@@ -16,12 +16,13 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 44] = documents! { "man":
+pub const PAGES: [(&str, &str); 46] = documents! { "man":
     "install"
     "tutorial"
     "connecting"
     "production"
     "history"
+    "schema"
     "diff"
     "rows"
     "large-tables"
@@ -55,6 +56,7 @@ pub const PAGES: [(&str, &str); 44] = documents! { "man":
     "sql"
     "shell"
     "rqctl"
+    "rehearse"
     "configuration"
     "console"
     "limits"

@@ -198,6 +198,7 @@ mod tests {
             ("helm", "kubernetes"),
             ("migration", "from-sqlite"),
             ("migrations", "migration"),
+            ("migration", "schema"),
             ("OpenAPI", "http-api"),
             ("patched", "sql"),
             ("CSV", "rows"),

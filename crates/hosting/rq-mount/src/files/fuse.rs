@@ -256,7 +256,7 @@ impl Filesystem for FileServer {
         if mark.is_some_and(|mark| state.settings.refused_marks.contains(&mark)) {
             let message = format!(
                 "process {process} may not open the real database, because rqctl rehearse has \
-                 started that process; mount the copy instead, as rqctl manual migration shows"
+                 started that process; mount the copy instead, as rqctl manual schema shows"
             );
             state.report(Report::warning("rehearsal", message));
             return reply.error(Errno::EACCES);
