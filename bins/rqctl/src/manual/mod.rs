@@ -16,7 +16,7 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 46] = documents! { "man":
+pub const PAGES: [(&str, &str); 50] = documents! { "man":
     "install"
     "tutorial"
     "connecting"
@@ -60,6 +60,10 @@ pub const PAGES: [(&str, &str); 46] = documents! { "man":
     "configuration"
     "console"
     "limits"
+    "long-writes"
+    "history-limits"
+    "backup-details"
+    "watch-limits"
     "differences"
     "performance"
     "changelog"
