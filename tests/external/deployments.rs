@@ -73,6 +73,16 @@ pub(crate) fn suites() -> Vec<Suite> {
             run: covers_every_command,
         },
         Suite {
+            name: "deployments::proxy::haproxy",
+            need: || need_proxy("haproxy"),
+            run: || proxy("haproxy"),
+        },
+        Suite {
+            name: "deployments::proxy::nginx",
+            need: || need_proxy("nginx"),
+            run: || proxy("nginx"),
+        },
+        Suite {
             name: "deployments::older_member",
             need: || need_fuse().and(FORMAT_5.rqd().map(drop)),
             run: older_member,
@@ -91,6 +101,11 @@ fn need_balancer() -> Result<(), String> {
     need_fuse()?;
     tool(Command::new("tmux").arg("-V"))?;
     tool(Command::new("haproxy").arg("-v"))
+}
+
+fn need_proxy(program: &str) -> Result<(), String> {
+    tool(isolation::in_new_machine().arg("true"))?;
+    tool(Command::new(program).arg("-v"))
 }
 
 fn need_engine() -> Result<(), String> {
@@ -145,6 +160,10 @@ fn fail_with_transcript(transcript: &str) -> ! {
 
 fn one_address(kind: &str) {
     run(isolation::in_new_machine().arg(script("one-address.sh")).arg(kind));
+}
+
+fn proxy(program: &str) {
+    run(isolation::in_new_machine().arg(script("proxy.sh")).arg(program));
 }
 
 fn older_member() {

@@ -39,10 +39,11 @@ fails_with() {
   return 1
 }
 
-# PAGE TEXT: prints the first sh block of a page of the manual that contains the text.
+# PAGE TEXT [LANGUAGE]: prints the first code block of a page of the manual that contains the text.
+# The default language is sh.
 block() {
-  awk -v text="$2" '
-    /^```sh$/ { inside = 1; lines = ""; next }
+  awk -v text="$2" -v language="${3:-sh}" '
+    $0 == "```" language { inside = 1; lines = ""; next }
     /^```$/ { if (inside && index(lines, text)) { found = 1; exit }; inside = 0 }
     inside { lines = lines $0 "\n" }
     END { printf "%s", lines; exit !found }' "$repository/man/$1.md"

@@ -196,6 +196,7 @@ mod tests {
             ("MinIO", "stores"),
             ("python", "connecting"),
             ("helm", "kubernetes"),
+            ("nginx", "proxies"),
             ("migration", "from-sqlite"),
             ("migrations", "migration"),
             ("migration", "schema"),

@@ -1,0 +1,101 @@
+#!/bin/bash
+# Uses a cluster through a configuration of man/proxies.md. The argument is haproxy or nginx.
+# shellcheck source=common.sh
+source "$(dirname "$0")/common.sh"
+proxy=$1
+url=https://rq.example.com
+declare -A node_process
+
+start_cluster() {
+  local host
+  # Only this scenario's mount namespace sees these names.
+  printf '127.0.0.%s\n' '1 localhost rq.example.com' '11 db1' '12 db2' '13 db3' >hosts
+  mount --bind hosts /etc/hosts
+  rqctl init db1 db2 db3 --data-dir data --quiet
+  [ "$proxy" = haproxy ] || follow proxies 'tls issue'
+  for host in db1 db2 db3; do
+    # The long timeouts keep a busy machine from causing elections.
+    rqd -config prod/$host/rqd.toml -http-addr $host:4001 -raft-addr $host:4002 -record-changes \
+      -raft-heartbeat-timeout 4s -raft-election-timeout 4s >$host.log 2>&1 &
+    node_process[$host]=$!
+  done
+  RQ_PROFILE=prod eventually rqctl health --all --sync
+}
+
+# Prints the manual's configuration, with its files in this directory.
+configuration() { block proxies db1:4001 "$proxy" | sed "s|/etc/rq-proxy|$PWD/files|"; }
+
+start_haproxy() {
+  configuration >haproxy.cfg
+  haproxy -q -n 200 -f haproxy.cfg &
+}
+
+start_nginx() {
+  local kind
+  {
+    echo "daemon off; master_process off; pid $PWD/nginx.pid; events {} http { access_log off;"
+    for kind in client_body proxy fastcgi uwsgi scgi; do echo "${kind}_temp_path $PWD/$kind;"; done
+    configuration
+    echo '}'
+  } >nginx.conf
+  nginx -e stderr -c "$PWD/nginx.conf" &
+}
+
+start_proxy() {
+  mkdir files public
+  rqctl tls create-ca --dir public --quiet
+  rqctl tls issue rq.example.com --dir public --quiet
+  cat public/rq.example.com.{pem,key} >files/proxy.pem
+  cp prod/ca.pem files
+  "start_$proxy"
+  # Without the profile, the tools do not trust the nodes, and so cannot bypass the proxy.
+  rqctl profile remove prod
+  export RQ_HOST=$url RQ_USER=admin RQ_PASSWORD_FILE=$PWD/prod/admin.password RQ_CA=$PWD/public/ca.pem
+  eventually has_voters 3
+}
+
+# PATH OPTION...: sends a request through the proxy.
+request() { curl -sS --fail --cacert "$RQ_CA" -u "admin:$(cat "$RQ_PASSWORD_FILE")" "$url$1" "${@:2}"; }
+
+run_a_transaction() {
+  rqsh -c "CREATE TABLE notes (text); BEGIN; INSERT INTO notes VALUES ('first'); SELECT * FROM notes; COMMIT"
+  has_notes first
+}
+
+check_origins() {
+  prints results request /db/execute -H "Origin: $url" -d '["CREATE TABLE files (content)"]'
+  fails_with 403 request /db/execute -H 'Origin: https://other.example.com' -d '["DROP TABLE files"]'
+}
+
+# The stream never ends, so a proxy that buffers responses would not deliver the event.
+stream_changes() {
+  local subscriber
+  request '/db/changes?since=1&tables=notes' --no-buffer --max-time 300 >changes 2>&1 &
+  subscriber=$!
+  rqsh -c "INSERT INTO notes VALUES ('second')"
+  eventually grep -q second changes
+  kill $subscriber
+}
+
+# The upload exceeds nginx's default limit of 1 MB.
+back_up_and_restore() {
+  rqsh -c 'INSERT INTO files VALUES (randomblob(3000000))'
+  rqctl backup create backup.sqlite
+  rqsh -c 'DELETE FROM notes'
+  rqctl restore run backup.sqlite --confirm "$(rqctl api GET /status --jq .store.cluster_id)"
+  has_notes 'first\+second'
+}
+
+# Each write must succeed at once, although the proxy has not yet noticed the failure.
+lose_a_follower() {
+  local follower=db1 text
+  [ "$(rqctl leader show -o name)" != db1 ] || follower=db2
+  kill -9 "${node_process[$follower]}"
+  wait "${node_process[$follower]}" || true
+  for text in a b c d; do
+    prints rows_affected request /db/execute -d "[[\"INSERT INTO notes VALUES (?)\", \"$text\"]]"
+  done
+  has_notes 'first\+second\+a\+b\+c\+d'
+}
+
+run_parts start_cluster start_proxy run_a_transaction check_origins stream_changes back_up_and_restore lose_a_follower
