@@ -24,9 +24,9 @@ fn hold(hold: &Value) -> Option<Problem> {
     let (seconds, owner) = (hold["age"].as_f64()?, hold["owner"].as_str().unwrap_or("a client"));
     Some(Problem::new(
         format!(
-            "writes wait or fail: {owner} has had a hold on them for {seconds:.0} s, for a restore or load"
+            "writes wait or fail: {owner} has frozen them for {seconds:.0} s, for a restore or load"
         ),
-        "wait for that command, or interrupt it; the hold ends within seconds of its client",
+        "wait for that command, or interrupt it; the write freeze ends within seconds of its client",
     ))
 }
 

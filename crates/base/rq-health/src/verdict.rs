@@ -195,7 +195,7 @@ mod tests {
                 "1",
                 "write_hold",
                 json!({ "owner": "user bob", "age": 3 }),
-                "user bob has had a hold",
+                "user bob has frozen them",
             ),
             ("1", "awaits_restore", json!(true), "Writes are blocked"),
             ("1", "transactions", json!({ "oldest": [holder], "waiting": 1 }), "abort 7"),

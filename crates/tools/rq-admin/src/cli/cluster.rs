@@ -81,7 +81,7 @@ pub enum Node {
         #[arg(long, value_name = "TIME", value_parser = duration)]
         within: Option<Duration>,
     },
-    /// End a drain with --hold, without restarting the node
+    /// End a drain that --hold has recorded, without restarting the node
     Resume {
         /// Node ID
         node: String,
@@ -173,7 +173,7 @@ fn duration_or_zero(text: &str) -> Result<Duration, String> {
 fn hold(text: &str) -> Result<Duration, String> {
     let hold = duration(text)?;
     if !(1..=u128::from(rq_api::membership::HOLD_MS_MAX)).contains(&hold.as_millis()) {
-        return Err("a hold lasts from 1ms to 7d".to_owned());
+        return Err("a recorded drain lasts from 1ms to 7d".to_owned());
     }
     Ok(hold)
 }

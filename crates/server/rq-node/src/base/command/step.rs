@@ -5,7 +5,7 @@ use bytes::Bytes;
 /// The leader's error for a step of an unknown load.
 pub(crate) const NO_SUCH_LOAD: &str = "what was being loaded was given up: begin it again";
 /// The error if the mark that a client has sent is no longer current.
-pub(crate) const STALE_MARK: &str = "nothing was loaded, because the hold on writes was interrupted, for example by a \
+pub(crate) const STALE_MARK: &str = "nothing was loaded, because the write freeze was interrupted, for example by a \
     failover, and the kept data may be incomplete; run the command again";
 
 /// A step of one load.

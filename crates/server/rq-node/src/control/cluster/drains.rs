@@ -117,7 +117,7 @@ impl Membership {
     ) -> Result<(), Error> {
         if !self.supports_holds() {
             return Err(Error::Membership(
-                "a hold needs rq 0.7.0 or later on every member".to_owned(),
+                "a recorded drain needs rq 0.7.0 or later on every member".to_owned(),
             ));
         }
         self.require_quorum(member, Absence::Temporary).await?;
@@ -195,7 +195,7 @@ impl Membership {
             return;
         };
         let reason = if timer.age() >= Duration::from_millis(timer.drain.hold_ms) {
-            "the hold has expired"
+            "its time has expired"
         } else if let Some(report) = self.report_of(&member).await
             && timer.has_restarted(&report)
             && report.applied_index >= committed

@@ -28,7 +28,7 @@ fn a_hold_blocks_batches_until_it_expires_and_its_mark_guards_the_load() {
             (Replacement::Database(copy.into_file()), LoadProgress::default());
         let load =
             follower.replace_database_unless_changed(replacement, Some(mark), &route, &progress);
-        assert!(load.await.unwrap_err().to_string().contains("hold on writes was interrupted"));
+        assert!(load.await.unwrap_err().to_string().contains("write freeze was interrupted"));
     });
 }
 

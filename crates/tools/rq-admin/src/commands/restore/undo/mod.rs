@@ -302,9 +302,9 @@ impl UndoPlan {
                 return Ok(());
             }
             kept.discard().await;
-            context.say("the hold on writes was interrupted; keeping the current data again");
+            context.say("the write freeze was interrupted; keeping the current data again");
         }
-        let message = "nothing was changed, because the hold on writes was interrupted repeatedly; see rqctl status";
+        let message = "nothing was changed, because the write freeze was interrupted repeatedly; see rqctl status";
         Err(KeepError::NotHeld(Failure::new(Exit::NotReady, message)))
     }
 
