@@ -17,8 +17,7 @@ use rq_terminal::{
     terminal::say,
 };
 
-use super::replace::send_script;
-use crate::{Context, backup::input::BackupInput, signals::unless_stopped};
+use crate::{backup::input::BackupInput, signals::unless_stopped};
 
 /// Ends an upload with an error after Ctrl-C. A node ignores a partial script.
 struct InterruptibleReader {
@@ -35,19 +34,19 @@ impl Read for InterruptibleReader {
     }
 }
 
-/// Sends a script. The first Ctrl-C cancels the script and waits for its outcome. A second one, or
+/// Passes a script to `send`. The first Ctrl-C cancels the script and waits for its outcome. A second one, or
 /// another signal, stops waiting and reports `rest`.
 pub(super) async fn send_cancellable_script(
-    context: &Context,
     client: &Client,
     source: BackupInput,
+    send: impl AsyncFnOnce(BackupInput) -> Result<(), Failure>,
     rest: &str,
 ) -> Result<(), Failure> {
     let is_interrupted = Arc::new(AtomicBool::new(false));
     let reader =
         InterruptibleReader { inner: source.reader, is_interrupted: Arc::clone(&is_interrupted) };
     let source = BackupInput { reader: Box::new(reader), ..source };
-    let mut sending = pin!(send_script(context, client, source, None));
+    let mut sending = pin!(send(source));
     match unless_stopped(sending.as_mut(), rest).await {
         Err(Failure { exit: Exit::Interrupted, .. }) => {}
         result => return result,

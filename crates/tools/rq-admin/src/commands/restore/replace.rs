@@ -436,7 +436,8 @@ async fn run_script(
     let rest = "the cluster may still run the script: wait, and check the result before you retry";
     let is_dump = source.coverage != Coverage::Unknown;
     let sent = if context.is_in_shell() {
-        Box::pin(send_cancellable_script(context, client, source, rest)).await
+        let send = async |script| send_script(context, client, script, None).await;
+        Box::pin(send_cancellable_script(client, source, send, rest)).await
     } else {
         unless_stopped(send_script(context, client, source, None), rest).await
     };
