@@ -314,3 +314,34 @@ fn a_table_that_its_dump_cannot_restore_is_saved_with_the_whole_database() {
         assert_eq!(node.value("SELECT count(*) FROM [a,b]"), 1);
     }
 }
+
+#[test]
+fn a_table_that_is_most_of_the_database_is_saved_with_the_whole_file() {
+    let (desk, _node) = backed_up(SETTINGS_AND_FILES);
+    let output = desk.ok("rqctl restore run before.db --table files --confirm 1");
+    assert!(after(&output, "is kept in ").ends_with(".sqlite"), "{output}");
+}
+
+#[test]
+fn an_undo_brings_back_a_partial_search_index_and_installs_no_broken_trigger() {
+    let (desk, node) = backed_up(
+        "CREATE TABLE [-posts](body); INSERT INTO [-posts] VALUES('draft'); CREATE TABLE audit(x);
+         CREATE VIRTUAL TABLE search USING fts5(body, content='-posts')",
+    );
+    node.execute(
+        r#"["CREATE TRIGGER logged AFTER INSERT ON [-posts] BEGIN INSERT INTO audit VALUES(1); END"]"#,
+    );
+    let output = desk.ok("rqctl restore run before.db --table=-posts --confirm 1");
+    assert_eq!(node.value("SELECT count(*) FROM search('draft')"), 1);
+    let undo = format!("{} --confirm 1", after(&output, "To undo: "));
+    node.execute(r#"["DROP TABLE audit"]"#);
+    desk.expect(&undo, 11, "would break trigger logged");
+    node.execute(r#"["CREATE TABLE audit(x)"]"#);
+    desk.ok(&undo);
+    assert_eq!(node.value("SELECT count(*) FROM search('draft')"), 0);
+
+    // A trigger that was already broken does not prevent the undo.
+    node.execute(r#"["DROP TABLE audit"]"#);
+    let output = desk.ok("rqctl restore run before.db --table=-posts --confirm 1");
+    desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
+}

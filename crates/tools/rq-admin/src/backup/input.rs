@@ -48,6 +48,8 @@ pub(crate) struct BackupInput {
     pub(crate) stores_directories: bool,
     /// How much of a database the source describes.
     pub(crate) coverage: Coverage,
+    /// Whether the source holds the tables that a restore has saved for its undo.
+    pub(crate) is_extract: bool,
     /// When the backup was taken, if known.
     pub(crate) time: Option<Timestamp>,
     /// The path at which SQLite can read the database in place, if there is one.
@@ -183,6 +185,7 @@ impl BackupInput {
             is_empty: catalog::is_empty_database(&head),
             stores_directories: stores_directories(&head),
             coverage: Coverage::of(&head),
+            is_extract: rq_sqlite::extracted_tables(&head).is_some(),
             time: None,
             database,
             position: None,

@@ -25,14 +25,17 @@ pub struct RestoreImpact {
     pub broken: Vec<String>,
     /// The affected objects that fail here even without the restore, as they do if they need an extension.
     pub unchecked: Vec<String>,
+    /// Whether a replaced table, or one of its indexes or triggers, fails in the target already.
+    pub replaces_broken_object: bool,
 }
 
 impl RestoreImpact {
     /// Compares the target's schema with the one that the restore from the file `source` would leave.
+    /// An extract lacks the other tables, so with `is_extract` its objects count as having worked.
     ///
     /// # Errors
     /// The file cannot be read.
-    pub fn of(restore: &TableRestore, source: &Path) -> Result<Self, AdoptError> {
+    pub fn of(restore: &TableRestore, source: &Path, is_extract: bool) -> Result<Self, AdoptError> {
         let mut impact = Self::default();
         if restore.new_name.is_some() {
             return Ok(impact);
@@ -49,20 +52,35 @@ impl RestoreImpact {
         impact.dependents = dependents.iter().copied().map(describe).collect();
 
         let result = SchemaIndex::new([&restored[..], &kept].concat());
-        for (objects, origin) in [(dependents, &restore.target_schema), (restored, &source)] {
-            let origin = SchemaIndex::new(origin);
+        let (target, source) =
+            (SchemaIndex::new(&restore.target_schema), SchemaIndex::new(&source));
+        for (objects, origin) in
+            [(dependents, Some(&target)), (restored, (!is_extract).then_some(&source))]
+        {
             for group in objects.chunks(OBJECTS_PER_MODEL) {
-                impact.check(group, &model(&origin, group)?, &model(&result, group)?);
+                let origin = origin.map(|origin| model(origin, group)).transpose()?;
+                impact.check(group, origin.as_ref(), &model(&result, group)?);
             }
+        }
+        for group in replaced.chunks(OBJECTS_PER_MODEL) {
+            let current = model(&target, group)?;
+            impact.replaces_broken_object |=
+                group.iter().any(|object| current.check(object).iter().any(Result::is_err));
         }
         Ok(impact)
     }
 
     /// Records which objects fail in the `result` of the restore, and whether they worked in the
-    /// schema that they come from.
-    fn check(&mut self, objects: &[&SchemaObject], origin: &SchemaModel, result: &SchemaModel) {
+    /// schema that they come from. Without such an `origin`, all have worked.
+    fn check(
+        &mut self,
+        objects: &[&SchemaObject],
+        origin: Option<&SchemaModel>,
+        result: &SchemaModel,
+    ) {
         for object in objects {
-            let (list, error) = match (origin.check(object), result.check(object)) {
+            let before = origin.map_or([Ok(()), Ok(())], |origin| origin.check(object));
+            let (list, error) = match (before, result.check(object)) {
                 ([Ok(()), _], [Err(error), _]) | ([_, Ok(())], [_, Err(error)]) => {
                     (&mut self.broken, error)
                 }

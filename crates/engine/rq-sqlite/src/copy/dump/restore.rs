@@ -213,15 +213,20 @@ impl TableRestore {
         let of_source = restored
             .iter()
             .filter(|table| content_table(&table.sql).is_some_and(|it| !is_replaced(&it)));
+        let mut indexes: Vec<_> = of_source.map(|table| self.target_name(&table.name)).collect();
+        indexes.extend(self.rebuilt_indexes());
+        indexes
+    }
+
+    /// The target's full-text indexes that the restore rebuilds, because it replaces their content.
+    pub fn rebuilt_indexes(&self) -> Vec<String> {
         let changed = self.changed_names();
-        let of_target = self.target_schema.iter().filter(|SchemaObject { name, sql, .. }| {
-            !is_replaced(name)
-                && content_table(sql).is_some_and(|it| changed.contains(&it.to_ascii_lowercase()))
-        });
-        of_source
-            .map(|table| self.target_name(&table.name))
-            .chain(of_target.map(|index| index.name.clone()))
-            .collect()
+        let is_rebuilt = |SchemaObject { name, sql, .. }: &&SchemaObject| {
+            !self.tables.iter().any(|table| table.eq_ignore_ascii_case(name))
+                && content_table(sql)
+                    .is_some_and(|content| changed.contains(&content.to_ascii_lowercase()))
+        };
+        self.target_schema.iter().filter(is_rebuilt).map(|index| index.name.clone()).collect()
     }
 
     /// The lowercase names of the replaced tables, and of the target's views that name them, directly or through views.

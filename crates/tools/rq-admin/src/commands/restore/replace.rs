@@ -181,6 +181,8 @@ async fn replace(
     let identity = ClusterIdentity::query(context, client).await;
     let target = identity.described();
     let undo_plan = UndoPlan::new(context, cluster);
+    // An empty database must not be filled by others during the upload, so its writes wait throughout.
+    let stages = objects > 0 && staged::is_possible(cluster, &undo_plan);
     let (change, danger) = if objects == 0 {
         (format!("This fills the empty database of {target} with {file}"), None)
     } else {
@@ -193,13 +195,11 @@ async fn replace(
             counted(objects),
             comparison.unwrap_or_default(),
             effect_on_kind(had_directories, expects_directories),
-            undo_plan.describe_with_writes()
+            undo_plan.describe_with_writes(stages)
         );
         (change, Some(undo_plan.confirmation(context, identity.danger(&leader.node.id))?))
     };
     let path = if options.boots { paths::BOOT } else { paths::LOAD };
-    // An empty database must not be filled by others during the upload, so its writes wait throughout.
-    let stages = danger.is_some() && staged::is_possible(cluster, &undo_plan);
     let requests = if stages { staged::requests() } else { undo_plan.requests(path) };
     if !context.agree_connected(&change, danger.as_ref(), &requests).await? {
         return Ok(());

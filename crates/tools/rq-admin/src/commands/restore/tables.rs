@@ -45,6 +45,8 @@ struct Selection {
     /// The source as another command names it.
     arguments: Vec<String>,
     database: PathBuf,
+    /// Whether the source holds the tables that an earlier restore has saved.
+    is_extract: bool,
     restore: TableRestore,
     /// The selected tables that exist in the cluster.
     replaced: Vec<String>,
@@ -73,7 +75,7 @@ impl Selection {
 
     fn impact(&self) -> Result<RestoreImpact, Failure> {
         let _phase = Phase::begin("checking the schema");
-        RestoreImpact::of(&self.restore, &self.database)
+        RestoreImpact::of(&self.restore, &self.database, self.is_extract)
             .map_err(|error| Failure::new(Exit::Invalid, format!("{}: {error}", self.source)))
     }
 }
@@ -84,7 +86,7 @@ pub(super) async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Fa
     let selection = select(context, &context.client()?, from, source).await?;
     let impact = selection.impact()?;
     let Selection { source, arguments, restore, replaced, summary, .. } = selection;
-    let RestoreImpact { differences, dependents, broken, unchecked } = &impact;
+    let RestoreImpact { differences, dependents, broken, unchecked, .. } = &impact;
     let mut lines = vec![format!("A restore would bring back {summary} from {source}")];
     lines.extend(schema_notes(&impact));
     lines.extend((!replaced.is_empty()).then(|| hint::diff_hint(context, &arguments, &replaced)));
@@ -142,13 +144,22 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     schema_notes(&impact).iter().for_each(|note| warn(note));
     refuse_breakage(&impact)?;
     let identity = ClusterIdentity::query(context, &client).await;
-    let undo_plan = UndoPlan::for_tables(context, &cluster);
+    let mut saved = replaced.clone();
+    if !saved.is_empty() {
+        saved.extend(restore.rebuilt_indexes());
+    }
+    // Only the whole schema can show the undo that an object was broken before.
+    let undo_plan = if impact.replaces_broken_object {
+        UndoPlan::new(context, &cluster)
+    } else {
+        Box::pin(UndoPlan::for_tables(context, &client, &cluster, &saved)).await
+    };
     let danger = (!replaced.is_empty())
         .then(|| undo_plan.confirmation(context, identity.danger(&leader.node.id)))
         .transpose()?;
     let effect = if danger.is_some() {
         hint::say_before_confirmation(context, &selection.arguments, replaced);
-        undo_plan.describe_with_writes()
+        undo_plan.describe_with_writes(false)
     } else {
         "Writes wait meanwhile".to_owned()
     };
@@ -157,8 +168,8 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     if !context.agree_connected(&change, danger.as_ref(), &undo_plan.requests(paths::LOAD)).await? {
         return Ok(());
     }
-    let replaced: Vec<_> = replaced.iter().map(String::as_str).collect();
-    let kept = undo_plan.execute(context, &client, danger.as_ref(), &replaced).await?;
+    let saved: Vec<_> = saved.iter().map(String::as_str).collect();
+    let kept = undo_plan.execute(context, &client, danger.as_ref(), &saved).await?;
     context.say(&format!("restoring {summary}; writes wait meanwhile"));
     let rest = "the tables may still be restored: wait, then check them";
     let sending = async {
@@ -194,6 +205,7 @@ async fn select(
     }
     let source = source.open(context).await?;
     let arguments = source.arguments();
+    let is_extract = matches!(&source, RestoreSource::Backup(input) if input.is_extract);
     let FetchedDatabase { name: source, directory, path: database, .. } =
         source.write_temporary(context).await?;
     let target_schema = definitions_of_cluster(client).await?;
@@ -252,6 +264,7 @@ async fn select(
         source,
         arguments,
         database,
+        is_extract,
         restore,
         replaced,
         summary: parts.join(", "),

@@ -6,11 +6,12 @@ mod saved;
 
 use std::{path::PathBuf, time::Duration};
 
-use rq_api::{params::Params, status::Release};
+use rq_api::{params::Params, results::Cell, status::Release};
 use rq_archive::At;
-use rq_client::{Client, Request, StatusCode};
+use rq_client::{Client, Request, Statement, StatusCode};
 use rq_terminal::{
     failure::{Exit, Failure},
+    results::first_rows,
     status_line::Phase,
     terminal::{Danger, warn},
 };
@@ -47,6 +48,10 @@ const HOLDS: Release = Release::new(0, 5);
 const EXTRACTS: Release = Release::new(0, 9);
 /// The space that a directory must have for a dump of tables, whose size is not known in advance.
 const TABLES_BYTES_MIN: u64 = 1 << 20;
+/// Dumping and test-restoring a byte takes about this many times as long as copying it.
+const DUMP_COST_FACTOR: u64 = 10;
+/// Tables up to this size are always saved alone.
+const SMALL_TABLES_BYTES: u64 = 1 << 20;
 /// The caveat for clusters that cannot hold writes.
 const WITHOUT_HOLD: &str = "Stop the clients first: the undo lacks what they write during the restore, unless all nodes run rq 0.5.0 or later";
 /// The ending of a confirmation that also covers a failure to keep the current data.
@@ -136,11 +141,22 @@ impl UndoPlan {
     }
 
     /// Like [`Self::new`], for a restore of some tables.
-    pub(crate) fn for_tables(context: &Context, cluster: &Cluster) -> Self {
+    pub(crate) async fn for_tables(
+        context: &Context,
+        client: &Client,
+        cluster: &Cluster,
+        tables: &[String],
+    ) -> Self {
         let mut plan = Self::new(context, cluster);
-        plan.saves_only_tables = runs_at_least(cluster, EXTRACTS);
-        if plan.saves_only_tables && plan.directory.as_ref().is_err_and(|problem| problem.is_full) {
+        if tables.is_empty() || !runs_at_least(cluster, EXTRACTS) {
+            return plan;
+        }
+        if plan.directory.as_ref().is_err_and(|problem| problem.is_full) {
             plan.directory = UndoDirectory::find(TABLES_BYTES_MIN);
+            plan.saves_only_tables = true;
+        } else {
+            let limit = (plan.database_bytes / DUMP_COST_FACTOR).max(SMALL_TABLES_BYTES);
+            plan.saves_only_tables = plan.has_archive() || !exceeds(client, tables, limit).await;
         }
         plan
     }
@@ -175,9 +191,13 @@ impl UndoPlan {
         }
     }
 
-    /// Like [`Self::describe`], for a restore during which clients keep running.
-    pub(crate) fn describe_with_writes(&self) -> String {
+    /// Like [`Self::describe`], for a restore during which clients keep running. With
+    /// `is_staged`, the file is on the nodes before writes are blocked.
+    pub(crate) fn describe_with_writes(&self, is_staged: bool) -> String {
         match (self.is_possible(), self.can_hold) {
+            (true, true) if is_staged => {
+                format!("{}. Writes wait while it is saved and replaced", self.describe())
+            }
             (true, true) => format!("{}. Writes wait until the restore ends", self.describe()),
             (true, false) => format!("{}. {WITHOUT_HOLD}", self.describe()),
             (false, _) => self.describe(),
@@ -287,7 +307,16 @@ impl UndoPlan {
         tables: &[&str],
         kept: &mut KeptData,
     ) -> Result<(), KeepError> {
-        let flags: Vec<_> = tables.iter().flat_map(|table| ["--table", table]).collect();
+        let mut words = Vec::new();
+        for table in tables {
+            // As a separate word, such a name would be taken for a flag.
+            if table.starts_with('-') {
+                words.push(format!("--table={table}"));
+            } else {
+                words.extend(["--table".to_owned(), (*table).to_owned()]);
+            }
+        }
+        let flags: Vec<_> = words.iter().map(String::as_str).collect();
         for _ in 0..KEEP_ATTEMPTS {
             let before = kept.mark;
             let hold = kept.hold.as_ref().filter(|_| before.is_some());
@@ -384,6 +413,23 @@ impl UndoPlan {
 pub(super) fn runs_at_least(cluster: &Cluster, release: Release) -> bool {
     let mut states = cluster.members.iter().flat_map(|member| &member.state);
     states.all(|state| state.release >= Some(release))
+}
+
+/// Whether tables are known to take more than `bytes`, with their indexes and shadow tables. The
+/// node reads no more than that.
+async fn exceeds(client: &Client, tables: &[String], bytes: u64) -> bool {
+    let _phase = Phase::begin("measuring the tables");
+    // The name of a shadow table is that of its owner, an underscore, and a suffix.
+    let sql = format!(
+        "SELECT count(*) FROM (SELECT 1 FROM dbstat WHERE name IN (
+             SELECT object.name FROM sqlite_schema AS object, json_each({}) AS wanted
+             WHERE instr(lower(object.tbl_name) || '_', lower(wanted.value) || '_') = 1)
+         LIMIT 1 OFFSET {bytes} / (SELECT page_size FROM pragma_page_size))",
+        rq_sql::literal::quote_text(&serde_json::json!(tables).to_string())
+    );
+    let rows =
+        client.query(&[Statement::new(sql)], &Params::default()).await.map_err(Failure::from);
+    rows.and_then(first_rows).is_ok_and(|rows| matches!(rows.concat()[..], [Cell::Integer(1)]))
 }
 
 /// Saves only these tables, unless they take more than half of the free space.
