@@ -1,6 +1,6 @@
 //! Reads and writes beside a long write, its cancellation, and `/lock/hold/`, on real nodes.
 
-use std::{fs, thread, time::Duration};
+use std::{fs, io::Write as _, thread, time::Duration};
 
 use rq_tests::{Node, Process, Request, binaries, cluster::Cluster, wait_until};
 use rustix::process::Signal;
@@ -186,6 +186,27 @@ fn ctrl_c_cancels_a_loaded_script_and_reports_the_outcome() {
     wait_until("the outcome is printed", || shell.stderr().concat().contains("not done"));
     node.execute(r#"["INSERT INTO small VALUES (2)"]"#);
     assert_eq!(node.value("SELECT group_concat(x) FROM small"), "2");
+}
+
+#[test]
+fn a_script_that_a_signal_has_cut_short_is_not_loaded() {
+    let (node, desk) = (Node::start(), Desk::new());
+    node.execute(TABLES);
+    desk.ok("mkfifo script.sql");
+    let load = format!(".load {}", desk.name("script.sql"));
+    for (signal, code) in [(Signal::INT, 130), (Signal::TERM, 143)] {
+        let arguments = ["--host", node.http_addr(), "-c", &load, "-c", "DROP TABLE small"];
+        let mut shell = Process::start(binaries::rqsh(), &arguments);
+        // This returns once the shell has opened the pipe.
+        let mut pipe = fs::File::create(desk.path("script.sql")).unwrap();
+        pipe.write_all(b"INSERT INTO small VALUES (1);\n").unwrap();
+        shell.signal(signal);
+        // Another thread of the shell may be the one that handles the signal.
+        thread::sleep(Duration::from_millis(500));
+        drop(pipe);
+        assert_eq!(shell.wait(Duration::from_secs(60)).code(), Some(code), "{:?}", shell.stderr());
+        assert_eq!(node.value("SELECT count(*) FROM small"), 0);
+    }
 }
 
 #[test]

@@ -1,8 +1,11 @@
 //! Ends the shell at SIGTERM or SIGHUP, and first reports a write whose outcome is unknown.
 
-use std::sync::{
-    Arc, Once,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    sync::{
+        Arc, Once,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
 };
 
 use rq_admin::signals::is_hangup_fatal;
@@ -15,6 +18,9 @@ use tokio::{
     runtime::Runtime,
     signal::unix::{SignalKind, signal},
 };
+
+/// How long a command may still run after the second signal.
+const REPORT_TIME: Duration = Duration::from_secs(5);
 
 /// What the shell is doing, as far as that concerns these signals.
 pub(crate) struct Termination {
@@ -78,9 +84,14 @@ impl Termination {
         let has_pending_write = Arc::clone(&self.has_pending_write);
         let is_in_command = Arc::clone(&self.is_in_command);
         runtime.spawn(async move {
+            let mut was_left_to_command = false;
             while signals.recv().await.is_some() {
                 if is_in_command.load(Ordering::SeqCst) {
-                    continue;
+                    if !std::mem::replace(&mut was_left_to_command, true) {
+                        continue;
+                    }
+                    // The command may be blocked, as on a pipe. Give it a moment for its report.
+                    tokio::time::sleep(REPORT_TIME).await;
                 }
                 if has_pending_write.load(Ordering::SeqCst) {
                     say("terminated after a write was sent; it may still be applied, even later: check \

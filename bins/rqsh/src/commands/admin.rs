@@ -6,7 +6,7 @@ use clap::{Arg, Args, FromArgMatches as _};
 use rq_admin::{
     Context, ShellSession,
     cli::{GlobalOptions, attach_compress_value, reason, unless_accidental_help},
-    signals::report_interruption,
+    signals::{self, report_interruption},
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -27,7 +27,7 @@ pub(super) enum Effect {
     Reads,
     /// It sends a change, which may still take effect after Ctrl-C.
     Changes,
-    /// It writes rows or runs a script, handles Ctrl-C itself, and reports how far it got.
+    /// It writes rows in batches, handles Ctrl-C itself, and reports how far it got.
     Imports,
 }
 
@@ -103,10 +103,20 @@ pub(super) fn execute(
     let status_line = context.status_line("running the command");
     let running = context.explain_waits(command(&context));
     let activity = shell.connection.begin_command();
+    signals::begin_shell_command();
     let result = match effect {
         Effect::Imports => shell.connection.finish(running),
-        Effect::Reads => shell.connection.wait(report_interruption(running, "nothing was changed")),
-        Effect::Changes => shell.connection.wait(report_interruption(running, UNCERTAIN_CHANGE)),
+        Effect::Reads => {
+            shell.connection.finish(report_interruption(running, "nothing was changed"))
+        }
+        Effect::Changes => shell.connection.finish(report_interruption(running, UNCERTAIN_CHANGE)),
+    };
+    // A command that has finished despite SIGTERM or SIGHUP must still be the last one.
+    let termination = signals::unreported().filter(|failure| failure.exit != Exit::Interrupted);
+    let result = match (result, termination) {
+        (Ok(()), Some(failure)) => Err(failure),
+        (Err(failure), Some(Failure { exit, .. })) => Err(Failure { exit, ..failure }),
+        (result, None) => result,
     };
     drop(status_line);
     if let Err(Failure { exit: exit @ (Exit::HungUp | Exit::Terminated), .. }) = &result {
@@ -116,12 +126,7 @@ pub(super) fn execute(
     } else {
         drop(activity);
     }
-    result.map_err(|failure| match (failure.exit, effect) {
-        (Exit::Interrupted, Effect::Changes) => {
-            Failure::new(Exit::Interrupted, format!("interrupted; {UNCERTAIN_CHANGE}"))
-        }
-        _ => failure,
-    })?;
+    result?;
     // The command may have changed the schema.
     shell.refresh_schema();
     Ok(())

@@ -146,7 +146,8 @@ pub(super) fn boot(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
 /// `.load`.
 pub(super) fn load(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let Some((args, flags)) = parse::<Load>(arguments)? else { return Ok(()) };
-    execute(shell, flags, Effect::Imports, async |context| match &args.table {
+    let effect = if args.table.is_some() { Effect::Imports } else { Effect::Changes };
+    execute(shell, flags, effect, async |context| match &args.table {
         Some(table) => commands::rows::load(context, &args.file, table, &args.rows).await,
         None => commands::restore::replace::load(context, &args.file).await,
     })

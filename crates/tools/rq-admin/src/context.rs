@@ -71,7 +71,6 @@ impl Context {
 
     /// Creates a context that uses the shell's connection. Advice in messages then names dot commands.
     pub fn for_shell(global: GlobalOptions, session: ShellSession) -> Self {
-        crate::signals::forget_deferred();
         let ShellSession { client, production, pragmas } = session;
         Self { client: Some(client), production, pragmas, ..Self::new(global) }
     }

@@ -4,18 +4,15 @@ use std::{
     fs,
     future::{pending, poll_fn},
     sync::{
-        LazyLock, Mutex,
-        atomic::{AtomicBool, Ordering},
+        Arc, LazyLock, Once,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
-    task::{self, Poll, Waker},
+    task::Poll,
 };
 
-use rq_sync::lock;
 use rq_terminal::failure::{Exit, Failure};
-use tokio::{
-    runtime::Handle,
-    signal::unix::{self, SignalKind},
-};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use tokio::signal::unix::{self, SignalKind};
 
 /// Whether SIGHUP would have terminated the process when this module was first used. It would not
 /// under `nohup`, or with a handler that gives it another meaning. Only Linux reports that.
@@ -32,8 +29,24 @@ static IS_HANGUP_FATAL: LazyLock<bool> = LazyLock::new(|| {
 /// Whether [`ignore_hangups`] was called.
 static IGNORES_HANGUPS: AtomicBool = AtomicBool::new(false);
 
-/// After [`defer`], receives the signals for which nothing waits.
-static DEFERRED: Mutex<Option<Listeners>> = Mutex::new(None);
+/// The number of the last signal that no wait has reported yet, or 0. Set by the handlers of [`defer`].
+static DEFERRED: LazyLock<Arc<AtomicUsize>> = LazyLock::new(Arc::default);
+
+/// How many signals [`unless_stopped`] and [`stopped`] have reported.
+static REPORTED: AtomicUsize = AtomicUsize::new(0);
+
+/// The value of [`REPORTED`] when the current command began.
+static REPORTED_BEFORE_COMMAND: AtomicUsize = AtomicUsize::new(0);
+
+/// The exit code for a signal, and its description.
+type Stop = (Exit, &'static str);
+
+/// The signals that stop a command.
+const STOPS: [(i32, Stop); 3] = [
+    (SIGINT, (Exit::Interrupted, "interrupted")),
+    (SIGTERM, (Exit::Terminated, "terminated")),
+    (SIGHUP, (Exit::HungUp, "the terminal has closed")),
+];
 
 /// Runs `work` until it ends or a signal arrives. `rest` tells the user what an interruption leaves behind.
 ///
@@ -47,13 +60,16 @@ pub async fn unless_stopped<T>(
     rest: &str,
 ) -> Result<T, Failure> {
     tokio::select! {
-        done = work => done,
+        // After a deferred signal, the work must not even begin.
+        biased;
         (exit, name) = signal() => Err(Failure::new(exit, format!("{name}: {rest}"))),
+        done = work => done,
     }
 }
 
 /// Like [`unless_stopped`], for a whole command. That may first block on a password or on standard
-/// input, where a signal must keep its default action, and may handle signals itself later.
+/// input, where a signal must keep its default action. If the command reports a signal itself, it
+/// is left to finish its cleanup.
 ///
 /// # Errors
 /// `command` fails, or is interrupted.
@@ -61,10 +77,22 @@ pub async fn report_interruption<T>(
     command: impl Future<Output = Result<T, Failure>>,
     rest: &str,
 ) -> Result<T, Failure> {
+    let mut reported = REPORTED.load(Ordering::SeqCst);
+    let unreported = async {
+        loop {
+            let stop = next_signal().await;
+            // Let the command see the same signal first.
+            tokio::task::yield_now().await;
+            if REPORTED.load(Ordering::SeqCst) == reported {
+                return stop;
+            }
+            reported = REPORTED.load(Ordering::SeqCst);
+        }
+    };
     tokio::select! {
         biased;
         done = command => done,
-        (exit, name) = signal() => Err(Failure::new(exit, format!("{name}: {rest}"))),
+        (exit, name) = unreported => Err(Failure::new(exit, format!("{name}: {rest}"))),
     }
 }
 
@@ -105,67 +133,73 @@ pub async fn stopped() -> Failure {
 /// From now on, a signal that arrives between two waits stops the second one. Otherwise it would
 /// terminate the process before the first wait, without any cleanup, and would be lost after it.
 pub(crate) fn defer() {
-    // Listeners need a runtime.
-    if Handle::try_current().is_ok() {
-        let mut deferred = lock(&DEFERRED);
-        if deferred.is_none() {
-            *deferred = Listeners::new();
+    static REGISTRATION: Once = Once::new();
+    REGISTRATION.call_once(|| {
+        for (number, _) in handled_signals() {
+            // The handler itself sets the value, so a blocked thread finds it as soon as it resumes.
+            let value = usize::try_from(number).unwrap_or_default();
+            drop(signal_hook::flag::register_usize(number, Arc::clone(&DEFERRED), value));
         }
-    }
+    });
 }
 
-/// Undoes [`defer`], so that no signal reaches the next command of a shell.
-pub(crate) fn forget_deferred() {
-    *lock(&DEFERRED) = None;
+/// Begins a command of the shell, where no signal terminates the process. Signals are deferred, and
+/// those for earlier commands are forgotten.
+pub fn begin_shell_command() {
+    defer();
+    DEFERRED.store(0, Ordering::SeqCst);
+    IGNORES_HANGUPS.store(false, Ordering::Relaxed);
+    REPORTED_BEFORE_COMMAND.store(REPORTED.load(Ordering::SeqCst), Ordering::SeqCst);
 }
 
+/// The failure for a deferred signal that no wait has reported yet.
+pub fn unreported() -> Option<Failure> {
+    deferred().map(|(exit, name)| Failure::new(exit, name))
+}
+
+/// Whether the current command has got a signal since [`defer`], reported or not.
+pub(crate) fn has_arrived() -> bool {
+    deferred().is_some()
+        || REPORTED.load(Ordering::SeqCst) != REPORTED_BEFORE_COMMAND.load(Ordering::SeqCst)
+}
+
+fn handled_signals() -> impl Iterator<Item = (i32, Stop)> {
+    STOPS.into_iter().filter(|(number, _)| *number != SIGHUP || is_hangup_fatal())
+}
+
+fn is_ignored((exit, _): Stop) -> bool {
+    exit == Exit::HungUp && IGNORES_HANGUPS.load(Ordering::Relaxed)
+}
+
+fn deferred() -> Option<Stop> {
+    let deferred = i32::try_from(DEFERRED.load(Ordering::SeqCst)).ok()?;
+    let (_, stop) = STOPS.into_iter().find(|(number, _)| *number == deferred)?;
+    (!is_ignored(stop)).then_some(stop)
+}
+
+/// Waits for a signal, and records that the caller reports it.
 async fn signal() -> Stop {
-    // Without handlers, the signals keep their default action.
-    let Some(mut listeners) = Listeners::new() else { return pending().await };
-    let earlier = lock(&DEFERRED).as_mut().and_then(Listeners::take_received);
-    let stop = match earlier {
-        Some(stop) => stop,
-        None => poll_fn(|context| listeners.poll(context)).await,
-    };
-    // The deferred listeners have got the same signal, which must not stop a later wait too.
-    lock(&DEFERRED).as_mut().and_then(Listeners::take_received);
+    let stop = next_signal().await;
+    REPORTED.fetch_add(1, Ordering::SeqCst);
+    DEFERRED.store(0, Ordering::SeqCst);
     stop
 }
 
-/// The exit code for a signal, and its description.
-type Stop = (Exit, &'static str);
-
-/// Receives the signals that stop a command.
-struct Listeners(Vec<(unix::Signal, Stop)>);
-
-impl Listeners {
-    fn new() -> Option<Self> {
-        let mut kinds = vec![
-            (SignalKind::interrupt(), (Exit::Interrupted, "interrupted")),
-            (SignalKind::terminate(), (Exit::Terminated, "terminated")),
-        ];
-        if is_hangup_fatal() {
-            kinds.push((SignalKind::hangup(), (Exit::HungUp, "the terminal has closed")));
-        }
-        let listen = |(kind, stop)| Some((unix::signal(kind).ok()?, stop));
-        kinds.into_iter().map(listen).collect::<Option<_>>().map(Self)
+/// Returns a deferred signal, or else waits for one.
+async fn next_signal() -> Stop {
+    let listen = |(number, stop)| Some((unix::signal(SignalKind::from_raw(number)).ok()?, stop));
+    // Without handlers, the signals keep their default action.
+    let mut listeners: Vec<_> = handled_signals().filter_map(listen).collect();
+    if let Some(stop) = deferred() {
+        return stop;
     }
-
-    fn poll(&mut self, context: &mut task::Context<'_>) -> Poll<Stop> {
-        for (listener, stop) in &mut self.0 {
-            let is_ignored = stop.0 == Exit::HungUp && IGNORES_HANGUPS.load(Ordering::Relaxed);
-            if !is_ignored && listener.poll_recv(context).is_ready() {
+    poll_fn(|context| {
+        for (listener, stop) in &mut listeners {
+            if !is_ignored(*stop) && listener.poll_recv(context).is_ready() {
                 return Poll::Ready(*stop);
             }
         }
         Poll::Pending
-    }
-
-    /// Removes and returns a signal that has already arrived.
-    fn take_received(&mut self) -> Option<Stop> {
-        match self.poll(&mut task::Context::from_waker(Waker::noop())) {
-            Poll::Ready(stop) => Some(stop),
-            Poll::Pending => None,
-        }
-    }
+    })
+    .await
 }

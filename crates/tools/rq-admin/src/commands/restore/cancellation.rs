@@ -1,13 +1,9 @@
-//! Lets Ctrl-C cancel a script that the shell loads, and reports what became of the script.
+//! Lets a signal end an upload, and Ctrl-C cancel a script that the shell has loaded.
 
 use std::{
     future::pending,
     io::{self, Read},
     pin::pin,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
 };
 
 use rq_client::Client;
@@ -17,42 +13,39 @@ use rq_terminal::{
     terminal::say,
 };
 
-use crate::{backup::input::BackupInput, signals::unless_stopped};
+use crate::signals::{self, unless_stopped};
 
-/// Ends an upload with an error after Ctrl-C. A node ignores a partial script.
-struct InterruptibleReader {
-    inner: Box<dyn Read + Send>,
-    is_interrupted: Arc<AtomicBool>,
-}
+/// Ends an upload with an error after a signal, so that the node ignores what it has received.
+/// Ctrl-C also ends the program that feeds a pipe, and the end of its output must not count.
+pub(super) struct InterruptibleReader<R>(R);
 
-impl Read for InterruptibleReader {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.is_interrupted.load(Ordering::SeqCst) {
-            return Err(io::Error::other("interrupted"));
-        }
-        self.inner.read(buffer)
+impl<R> InterruptibleReader<R> {
+    pub(super) fn new(reader: R) -> Self {
+        signals::defer();
+        Self(reader)
     }
 }
 
-/// Passes a script to `send`. The first Ctrl-C cancels the script and waits for its outcome. A second one, or
-/// another signal, stops waiting and reports `rest`.
+impl<R: Read> Read for InterruptibleReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.0.read(buffer)?;
+        if signals::has_arrived() { Err(io::Error::other("interrupted")) } else { Ok(count) }
+    }
+}
+
+/// Waits for `sending` a script. The first Ctrl-C cancels the script and waits for its outcome. A
+/// second one, or another signal, stops waiting and reports `rest`.
 pub(super) async fn send_cancellable_script(
     client: &Client,
-    source: BackupInput,
-    send: impl AsyncFnOnce(BackupInput) -> Result<(), Failure>,
+    sending: impl Future<Output = Result<(), Failure>>,
     rest: &str,
 ) -> Result<(), Failure> {
-    let is_interrupted = Arc::new(AtomicBool::new(false));
-    let reader =
-        InterruptibleReader { inner: source.reader, is_interrupted: Arc::clone(&is_interrupted) };
-    let source = BackupInput { reader: Box::new(reader), ..source };
-    let mut sending = pin!(send(source));
+    let mut sending = pin!(sending);
     match unless_stopped(sending.as_mut(), rest).await {
         Err(Failure { exit: Exit::Interrupted, .. }) => {}
         result => return result,
     }
 
-    is_interrupted.store(true, Ordering::SeqCst);
     let cancelling = async {
         cancel::own_write(client).await;
         pending().await

@@ -20,7 +20,7 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{
-    cancellation::send_cancellable_script,
+    cancellation::{InterruptibleReader, send_cancellable_script},
     conditions, dump, hint,
     identity::ClusterIdentity,
     objects::{count_objects, stores_directories},
@@ -41,7 +41,7 @@ use crate::{
     cli::{Boot, RestoreFrom},
     cluster::{Cluster, ClusterRequests as _, wait_for_long_write},
     commands::{archive::tree_restore, rows},
-    signals::{report_interruption, unless_stopped},
+    signals::{self, unless_stopped},
 };
 
 const UNCERTAIN_REPLACEMENT: &str =
@@ -107,7 +107,7 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
         .await
 }
 
-/// `load`. In the shell, this handles Ctrl-C itself.
+/// `load`.
 pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
     if rows::is_rows(path) {
         let message = format!(
@@ -117,41 +117,32 @@ pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
         );
         return Err(Failure::new(Exit::Usage, message));
     }
-    let path = context.locate(path);
-    let opening = Box::pin(BackupInput::open(context, &path));
-    let source = stoppable_in_shell(context, opening, "nothing was changed").await?;
+    let source = BackupInput::open(context, &context.locate(path)).await?;
     let client = context.client()?;
     match source.kind {
         Kind::Sql => {
             let source = without_down_sections(context, source)?;
-            let choosing_host = async {
-                client.prefer_ready_host().await;
-                Ok(())
-            };
-            stoppable_in_shell(context, choosing_host, "nothing was changed").await?;
+            stop_after_signal().await?;
+            client.prefer_ready_host().await;
             let danger = context.production.clone().map(Danger::Severe);
             run_script(context, &client, source, danger.as_ref()).await?;
             context.print_undo_hint();
             Ok(())
         }
         Kind::Sqlite => {
-            let replacing = Box::pin(async {
-                let cluster = Cluster::survey(&client).await?;
-                let source = RestoreSource::Backup(source);
-                replace(context, &client, &cluster, source, ReplaceOptions::default()).await
-            });
-            stoppable_in_shell(context, replacing, UNCERTAIN_REPLACEMENT).await
+            let cluster = Cluster::survey(&client).await?;
+            let source = RestoreSource::Backup(source);
+            replace(context, &client, &cluster, source, ReplaceOptions::default()).await
         }
     }
 }
 
-/// Ends `work` at a signal if the shell runs it, where signals do not terminate the process.
-async fn stoppable_in_shell<T>(
-    context: &Context,
-    work: impl Future<Output = Result<T, Failure>>,
-    rest: &str,
-) -> Result<T, Failure> {
-    if context.is_in_shell() { report_interruption(work, rest).await } else { work.await }
+/// Fails if a signal has arrived while the source was read, which blocks the thread.
+async fn stop_after_signal() -> Result<(), Failure> {
+    if signals::unreported().is_none() {
+        return Ok(());
+    }
+    unless_stopped(std::future::pending(), "nothing was changed").await
 }
 
 /// Replaces the database, and waits until all reachable nodes have it. A restore point is
@@ -435,11 +426,11 @@ async fn run_script(
     }
     let rest = "the cluster may still run the script: wait, and check the result before you retry";
     let is_dump = source.coverage != Coverage::Unknown;
+    let sending = Box::pin(send_script(context, client, source, None));
     let sent = if context.is_in_shell() {
-        let send = async |script| send_script(context, client, script, None).await;
-        Box::pin(send_cancellable_script(client, source, send, rest)).await
+        send_cancellable_script(client, sending, rest).await
     } else {
-        unless_stopped(send_script(context, client, source, None), rest).await
+        unless_stopped(sending, rest).await
     };
     sent.map_err(|mut failure| {
         if is_dump && failure.message.contains("already exists") {
@@ -449,8 +440,7 @@ async fn run_script(
         }
         failure
     })?;
-    let reporting = Box::pin(report_script(context, client, &name));
-    stoppable_in_shell(context, reporting, "the script was committed").await
+    report_script(context, client, &name).await
 }
 
 pub(crate) async fn send_script(
@@ -505,7 +495,7 @@ fn refusal(error: Error, name: &str, of_file: Exit) -> Failure {
 fn upload(context: &Context, source: BackupInput) -> Upload {
     let BackupInput { reader, length, .. } = source;
     let progress = Progress::begin("sending", length, context.progress());
-    Upload::stream(WithProgress { inner: reader, progress }, length)
+    Upload::stream(WithProgress { inner: InterruptibleReader::new(reader), progress }, length)
 }
 
 fn counted(objects: i64) -> String {
