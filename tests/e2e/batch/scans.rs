@@ -13,7 +13,11 @@ const TABLES: &str = "
     CREATE TABLE runs (id INTEGER PRIMARY KEY, owner INTEGER UNIQUE REFERENCES t ON DELETE CASCADE);
     INSERT INTO runs SELECT id, id FROM t;
     CREATE TABLE lines (run INTEGER REFERENCES runs ON DELETE CASCADE);
-    INSERT INTO lines SELECT id FROM t";
+    INSERT INTO lines SELECT id FROM t;
+    CREATE TABLE codes (id INTEGER PRIMARY KEY, code INTEGER UNIQUE);
+    INSERT INTO codes SELECT id, id FROM t;
+    CREATE TABLE uses (code INTEGER REFERENCES codes (code) ON UPDATE CASCADE);
+    INSERT INTO uses SELECT id FROM t";
 
 #[test]
 fn the_named_index_avoids_the_scan() {
@@ -32,6 +36,11 @@ fn the_named_index_avoids_the_scan() {
             "'DELETE FROM t WHERE EXISTS (SELECT 1 FROM sales WHERE user_id = t.id)'",
             "orders_by_user_id",
         ),
+        (
+            "'UPDATE t SET n = (SELECT max(total) FROM orders WHERE user_id = t.id)'",
+            "orders_by_user_id",
+        ),
+        ("'UPDATE codes SET code = -code' --fk", "uses_by_code"),
         ("'DELETE FROM runs' --fk", "lines_by_run"),
         ("'DELETE FROM t' --fk", "lines_by_run"),
     ] {

@@ -132,6 +132,11 @@ impl BatchStatement {
         self.assignments.is_none()
     }
 
+    /// Whether the statement sets this column.
+    pub fn assigns(&self, column: &str) -> bool {
+        self.assigned.iter().any(|name| name.eq_ignore_ascii_case(column))
+    }
+
     /// The clauses that choose the rows, without the target table.
     pub(super) fn selection(&self) -> String {
         let from = self.from.as_ref().map(|from| format!("FROM {from}")).unwrap_or_default();

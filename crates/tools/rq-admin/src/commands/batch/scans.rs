@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use rq_api::results::Cell;
 use rq_client::Statement;
 use rq_sql::{
-    batch::marker,
+    batch::{BatchStatement, marker},
     quote_identifier,
     schema::{ConstraintKind, ObjectKind, SchemaObject, TableDefinition},
     token::{TokenKind, tokens},
@@ -53,8 +53,8 @@ pub(super) async fn warnings(
     let tables: Vec<_> =
         queries.objects.iter().filter_map(|object| TableDefinition::parse(&object.sql)).collect();
     let mut scans = Vec::new();
-    if queries.enforces_foreign_keys && queries.statement.is_delete() {
-        scans = foreign_key_scans(connection, &tables, &queries.statement.table).await?;
+    if queries.enforces_foreign_keys {
+        scans = foreign_key_scans(connection, &tables, &queries.statement).await?;
     }
     let mut write = queries.write("0", "[]".to_owned());
     // Only real batches have the marker.
@@ -74,13 +74,14 @@ pub(super) async fn warnings(
     Ok(warnings)
 }
 
-/// The children, also those of cascades, in which a deletion from `target` finds rows without an index.
+/// The children, also those of cascades, in which the statement must find rows without an index.
 async fn foreign_key_scans(
     connection: &Connection,
     tables: &[TableDefinition],
-    target: &str,
+    statement: &BatchStatement,
 ) -> Result<Vec<Scan>, RequestError> {
-    let mut scans = Vec::new();
+    let (mut scans, target) = (Vec::new(), &statement.table);
+    let action = if statement.is_delete() { "deleted from" } else { "updated in" };
     let (mut pending, mut visited) = (Vec::from_iter(find_table(tables, target)), BTreeSet::new());
     while let Some(parent) = pending.pop() {
         if !visited.insert(&parent.name) {
@@ -92,7 +93,7 @@ async fn foreign_key_scans(
                 if !reference.table.eq_ignore_ascii_case(&parent.name) {
                     continue;
                 }
-                if reference.on_delete == Some("CASCADE") {
+                if statement.is_delete() && reference.on_delete == Some("CASCADE") {
                     pending.push(child);
                 }
                 let key = if reference.columns.is_empty() {
@@ -100,11 +101,14 @@ async fn foreign_key_scans(
                 } else {
                     &reference.columns
                 };
+                if !statement.is_delete() && !key.iter().any(|column| statement.assigns(column)) {
+                    continue;
+                }
                 let probe = child_lookup(parent, key, child, &constraint.columns);
                 let steps = plan_steps(connection.read_one(probe, QUERY_TIMEOUT).await?);
                 if steps.iter().any(|step| scanned_name(&step.detail) == Some("child")) {
                     let warning = format!(
-                        "for each row deleted from {}, a foreign key reads all of {} while other \
+                        "for each row {action} {}, a foreign key reads all of {} while other \
                          writes wait. To avoid that: {}",
                         parent.name,
                         child.name,
@@ -141,7 +145,8 @@ fn statement_scans(queries: &Queries, tables: &[TableDefinition], steps: &[PlanS
     let words = reading_words(queries);
     let mut scans = Vec::new();
     for step in steps {
-        let Some(name) = scanned_name(&step.detail).map(str::to_ascii_lowercase) else { continue };
+        let name = scanned_name(&step.detail).or_else(|| name_searched_without_index(steps, step));
+        let Some(name) = name.map(str::to_ascii_lowercase) else { continue };
         let Some(table) = resolve(&words, tables, &name) else { continue };
         // The plan also has the scans of foreign keys, outside any subquery.
         if step.parent == 0 && queries.statement.from.is_none() {
@@ -194,9 +199,26 @@ fn scanned_name(detail: &str) -> Option<&str> {
         Some(rest) if rest.contains(" USING AUTOMATIC ") => rest,
         _ => detail.strip_prefix("SCAN ").filter(|rest| !rest.contains(" VIRTUAL TABLE "))?,
     };
-    let name =
-        rest.split(" USING ").next()?.trim_end_matches(" LEFT-JOIN").trim_end_matches(" EXISTS");
-    Some(name.trim_start_matches("main."))
+    Some(leading_name(rest))
+}
+
+/// The table or alias that a correlated subquery walks from one end, for each row. The plan calls
+/// that a search if it is for `min()` or `max()`, or for an open range of row IDs.
+fn name_searched_without_index<'a>(steps: &[PlanStep], step: &'a PlanStep) -> Option<&'a str> {
+    let rest = step.detail.strip_prefix("SEARCH ")?;
+    let is_correlated = rest.contains(" EXISTS ")
+        || steps
+            .iter()
+            .any(|outer| outer.id == step.parent && outer.detail.starts_with("CORRELATED"));
+    let is_bare = !rest.contains(" USING ") && !rest.contains(" VIRTUAL TABLE ");
+    let is_open_range = ["(rowid<?)", "(rowid>?)"].iter().any(|range| rest.ends_with(range));
+    (is_correlated && (is_bare || is_open_range)).then(|| leading_name(rest))
+}
+
+/// The table or alias at the start of the rest of a step.
+fn leading_name(rest: &str) -> &str {
+    let name = rest.split(" USING ").next().unwrap_or(rest);
+    name.trim_end_matches(" LEFT-JOIN").trim_end_matches(" EXISTS").trim_start_matches("main.")
 }
 
 /// The description of the closest enclosing step that computes a whole subquery.
