@@ -3,6 +3,7 @@
 use rq_tests::Node;
 
 use super::{KEYED, ONE_BATCH, continuation, create_table, execute};
+use crate::desk::after;
 
 #[test]
 fn the_refusal_of_an_ordinary_purge_names_the_flag_that_runs_it() {
@@ -64,4 +65,20 @@ fn a_job_stops_at_the_count_of_its_plan_also_in_a_later_run() {
     let second = desk.expect(&continuation(&first), 11, "more rows match than the plan");
     assert!(!second.contains("To continue") && second.contains("To undo"), "{second}");
     assert_eq!(node.value("SELECT count(*) FROM t"), 10);
+}
+
+#[test]
+fn a_purge_that_reaches_parents_first_is_told_to_delete_the_leaves() {
+    let node = Node::builder().flags(["-fk"]).start();
+    let desk = create_table(&node, "(id INTEGER PRIMARY KEY, n, parent REFERENCES t)", 40);
+    execute(&node, "UPDATE t SET parent = id - 20 WHERE id > 20");
+    let purge = |more: &str| {
+        format!("rqctl batch -y --as-it-runs --max-rows 5 'DELETE FROM t WHERE n = 0 {more}'")
+    };
+    let output = desk.expect(&purge(""), 3, "repeat it");
+    let purge_of_leaves = purge(after(&output, "add to its condition: "));
+    for rows_left in [20, 0] {
+        desk.ok(&purge_of_leaves);
+        assert_eq!(node.value("SELECT count(*) FROM t"), rows_left);
+    }
 }

@@ -18,24 +18,38 @@ const STATEMENT_BYTES_MAX: u64 = 16 << 20;
 
 /// The text of the statement.
 pub(super) fn statement(context: &Context, args: &Batch) -> Result<String, Failure> {
-    let text = match (file(args), args.sql.as_deref()) {
-        (Some(path), _) => {
-            File::open(path).and_then(read).map_err(|error| unreadable(path, &error))?
-        }
-        (None, Some(sql)) if sql != "-" => sql.to_owned(),
-        (None, _) if context.is_in_shell() => {
-            let message = "the shell reads standard input itself; give the statement, or a file";
-            return Err(Failure::new(Exit::Usage, message));
-        }
-        (None, _) => read(StandardInput::open())
-            .map_err(|error| unreadable(Path::new("standard input"), &error))?,
-    };
+    let text =
+        match (args.file.as_deref().filter(|path| *path != Path::new("-")), args.sql.as_deref()) {
+            (Some(path), _) => {
+                File::open(path).and_then(read).map_err(|error| unreadable(path, &error))?
+            }
+            (None, Some(name)) if Path::new(name).is_file() => {
+                let flag = rq_text::command_line(&["--file", name]);
+                return Err(Failure::new(
+                    Exit::Usage,
+                    format!("{name} is a file; to run it, use {flag}"),
+                ));
+            }
+            (None, Some(sql)) if sql != "-" => sql.to_owned(),
+            (None, _) if context.is_in_shell() => {
+                let message =
+                    "the shell reads standard input itself; give the statement, or a file";
+                return Err(Failure::new(Exit::Usage, message));
+            }
+            (None, _) => read(StandardInput::open())
+                .map_err(|error| unreadable(Path::new("standard input"), &error))?,
+        };
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 
 /// The file from which a later run can read the statement again.
 pub(super) fn file(args: &Batch) -> Option<&Path> {
-    args.file.as_deref().filter(|path| *path != Path::new("-"))
+    let is_lasting = |path: &&Path| {
+        let is_descriptor =
+            ["/dev/stdin", "/dev/fd", "/proc"].iter().any(|start| path.starts_with(start));
+        *path != Path::new("-") && path.is_file() && !is_descriptor
+    };
+    args.file.as_deref().filter(is_lasting)
 }
 
 fn read(source: impl Read) -> io::Result<String> {
