@@ -89,7 +89,8 @@ async fn export(call: &HttpCall<'_>, node: &Node, mut query: Request) -> Result<
             query.min_index = query.min_index.max(served.index);
         }
         results = results::encoder(call, kind);
-        let accepted = node.run(query, &route).await?;
+        let accepted =
+            node.run(query, &route).await.map_err(|error| node.explain_timeout(error))?;
         served = accepted.served.clone();
         read = accepted.write_known_results(&mut results).await?;
     }

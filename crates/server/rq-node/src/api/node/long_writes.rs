@@ -5,10 +5,15 @@ use std::sync::Arc;
 use rq_security::Credentials;
 
 use crate::{
-    CancelError, Node, control::cancelling::Cancel, state_machine::current_entry::LONG_ENTRY,
+    CancelError, Error, Node, control::cancelling::Cancel, state_machine::current_entry::LONG_ENTRY,
 };
 
 impl Node {
+    /// Names the long write, if one has made a request time out.
+    pub fn explain_timeout(&self, error: Error) -> Error {
+        self.inner().serving.transactions.explain_timeout(error)
+    }
+
     /// The index of the long entry whose running request was sent with this cancel key, if any.
     pub fn find_write(&self, cancel_key: u64) -> Option<u64> {
         let (entry, _) = self.inner.state.progress.entry_running_for(LONG_ENTRY)?;
