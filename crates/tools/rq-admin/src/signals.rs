@@ -147,9 +147,14 @@ pub(crate) fn defer() {
 /// those for earlier commands are forgotten.
 pub fn begin_shell_command() {
     defer();
-    DEFERRED.store(0, Ordering::SeqCst);
+    forget_deferred();
     IGNORES_HANGUPS.store(false, Ordering::Relaxed);
     REPORTED_BEFORE_COMMAND.store(REPORTED.load(Ordering::SeqCst), Ordering::SeqCst);
+}
+
+/// Forgets a deferred signal, because the caller has handled it with listeners of its own.
+pub(crate) fn forget_deferred() {
+    DEFERRED.store(0, Ordering::SeqCst);
 }
 
 /// The failure for a deferred signal that no wait has reported yet.
@@ -181,7 +186,7 @@ fn deferred() -> Option<Stop> {
 async fn signal() -> Stop {
     let stop = next_signal().await;
     REPORTED.fetch_add(1, Ordering::SeqCst);
-    DEFERRED.store(0, Ordering::SeqCst);
+    forget_deferred();
     stop
 }
 

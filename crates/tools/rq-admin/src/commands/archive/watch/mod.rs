@@ -34,7 +34,7 @@ use crate::{
     backup::{encryptor::recipients, spool::in_thread},
     cli::{ArchiveWatch, StaleAction},
     counted,
-    signals::{stopped, unless_stopped},
+    signals::{forget_deferred, stopped, unless_stopped},
 };
 
 /// The time limit for archiving the last changes at shutdown.
@@ -232,7 +232,10 @@ async fn until_end(
     monitor: &Monitor,
 ) -> Result<u8, Failure> {
     if let Some(mut child) = child {
-        return child.wait().await;
+        let code = child.wait().await;
+        // A signal for the command must not keep its last commits from being archived.
+        forget_deferred();
+        return code;
     }
     if !args.once {
         let is_refused = |state: &WatchState| {
