@@ -207,7 +207,7 @@ impl<'a> Cell<'a> {
         let is_expected = |file: &PathBuf| {
             let name = file.file_name().unwrap().to_str().unwrap();
             // The manifest of a backup is named after it.
-            let stem = name.split_inclusive(".sqlite").next().unwrap();
+            let stem = name.trim_end_matches(".manifest.json");
             (has_finished && name.starts_with("out.")) || output.contains(stem)
         };
         let new_files = &files(&self.directory) - &self.files_before;
