@@ -13,7 +13,10 @@ fn scans_stand_out_and_a_forwarded_read_is_attributed_and_cancelled() {
     let follower = cluster.node(cluster.a_follower());
     desk.connect(follower);
     desk.ok("rqsh -c 'CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50000) SELECT i FROM n;
-        SELECT i FROM t WHERE i = 1; SELECT i FROM t WHERE rowid = 1; DELETE FROM t WHERE i = 0'
+        DELETE FROM t WHERE i = 0'");
+    // Beside a long write, a follower may run a read on two nodes.
+    assert_eq!(follower.get("/readyz?sync").status, 200);
+    desk.ok("rqsh -c 'SELECT i FROM t WHERE i = 1; SELECT i FROM t WHERE rowid = 1'
         rqsh --level linearizable -c 'SELECT i FROM t WHERE i = 2'");
     let statistics: Vec<Value> =
         serde_json::from_str(&desk.ok("rqctl query stats --sort scanned -o json")).unwrap();
