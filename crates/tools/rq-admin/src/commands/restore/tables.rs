@@ -11,7 +11,7 @@ use rq_api::{
 };
 use rq_client::{Client, Statement, Upload};
 use rq_sql::{literal::quote_text, schema::ObjectKind};
-use rq_sqlite::{RestoreImpact, TableRestore};
+use rq_sqlite::{RestoreImpact, TableRestore, TableRows};
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::{Progress, WithProgress},
@@ -223,18 +223,7 @@ async fn select(
     let _phase = Phase::begin("counting the rows");
     let available = rq_sqlite::count_rows_of(&database, &from.tables)
         .map_err(|error| Failure::new(Exit::Invalid, format!("{source}: {error}")))?;
-    if let Some(name) = from
-        .tables
-        .iter()
-        .find(|name| !available.iter().any(|(it, _)| it.eq_ignore_ascii_case(name)))
-    {
-        let names: Vec<_> = available.iter().map(|(name, _)| name.as_str()).collect();
-        let message = format!(
-            "{source} has no table {name}; if it was dropped, choose an earlier time with --at. Its tables: {}",
-            names.join(", ")
-        );
-        return Err(Failure::new(Exit::NotFound, message));
-    }
+    require_tables(&source, &from.tables, &available)?;
     let mut tables = Vec::new();
     let mut replaced = Vec::new();
     let mut parts = Vec::new();
@@ -270,6 +259,18 @@ async fn select(
         summary: parts.join(", "),
         _scratch: directory,
     })
+}
+
+/// Fails unless the `source` has all `wanted` tables.
+fn require_tables(source: &str, wanted: &[String], available: &[TableRows]) -> Result<(), Failure> {
+    let names: Vec<_> = available.iter().map(|(name, _)| name.as_str()).collect();
+    let is_missing = |table: &&String| !names.iter().any(|name| name.eq_ignore_ascii_case(table));
+    let Some(missing) = wanted.iter().find(is_missing) else { return Ok(()) };
+    let message = format!(
+        "{source} has no table {missing}; if it was dropped, choose an earlier time with --at. Its tables: {}",
+        names.join(", ")
+    );
+    Err(Failure::new(Exit::NotFound, message))
 }
 
 /// Streams the script. If reading fails, the script lacks its COMMIT, and the server rejects it.
