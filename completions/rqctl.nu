@@ -1828,7 +1828,7 @@ module completions {
     [ "text" "json" ]
   }
 
-  # End a drain with --hold, without restarting the node
+  # End a drain that --hold has recorded, without restarting the node
   export extern "rqctl node resume" [
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -2040,7 +2040,7 @@ module completions {
   export extern "rqctl node help drain" [
   ]
 
-  # End a drain with --hold, without restarting the node
+  # End a drain that --hold has recorded, without restarting the node
   export extern "rqctl node help resume" [
   ]
 
@@ -2686,63 +2686,6 @@ module completions {
     --help(-h)                # Print help (see more with '--help')
   ]
 
-  def "nu-complete rqctl shrink tls" [] {
-    [ "off" "require" "verify-full" ]
-  }
-
-  def "nu-complete rqctl shrink output" [] {
-    [ "table" "json" "ndjson" "yaml" "name" ]
-  }
-
-  def "nu-complete rqctl shrink progress" [] {
-    [ "auto" "json" "none" ]
-  }
-
-  def "nu-complete rqctl shrink log_format" [] {
-    [ "text" "json" ]
-  }
-
-  # Return the free pages of the database to the file system, while other writes continue
-  export extern "rqctl shrink" [
-    --for: string             # Stop after this time. The next run scans again, and has less to move
-    --batch-time: string      # How long each step should take, and so delay other writes [default: 50ms]
-    --max-pages: string       # Maximum number of pages that a step moves [default: 1024]
-    --pause: string           # Time between two steps [default: half the time of the last step]
-    --max-lag: string         # Wait while the replication lag of a running member exceeds this [default: 1s]
-    --retries: string         # Retry transient failures this many times, after 1 s, 2 s, 4 s and so on, up to 5 minutes. A job that has begun first waits a minute for a failover
-    --lock: path              # Lock file, created if missing; exits with code 10 if another run holds it
-    --lock-wait: string       # Wait this long for the lock, like flock -w
-    --metrics: path           # Write the result to this file as Prometheus metrics
-    --jitter: string          # First sleep for a random time up to this, so that machines with the same crontab do not start together
-    --on-success: string      # Shell command to run after a success; exits with code 3 if it fails
-    --on-failure: string      # Shell command to run after a failure, with the reason in `RQ_ERROR` and `RQ_EXIT_CODE`
-    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
-    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
-    --password-file: path     # File whose first line is the password; - for standard input
-    --password-command: string # Command that prints the password
-    --tls: string@"nu-complete rqctl shrink tls" # TLS mode [default: determined by each host's URL scheme]
-    --ca: path                # PEM file of the CA certificates to trust instead of the system's
-    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
-    --key: path               # PEM file of the private key for --cert
-    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
-    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
-    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
-    --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
-    --identity: path          # File with the private keys for encrypted backups and archives
-    --output(-o): string@"nu-complete rqctl shrink output" # Output format
-    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
-    --quiet(-q)               # Print only data, warnings and errors
-    --verbose(-v)             # Log each request with its status and duration
-    --progress: string@"nu-complete rqctl shrink progress" # How to show progress on standard error
-    --log-format: string@"nu-complete rqctl shrink log_format" # Format of messages on standard error
-    --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
-    --yes(-y)                 # Answer yes to yes/no prompts
-    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
-    --help(-h)                # Print help (see more with '--help')
-  ]
-
   def "nu-complete rqctl history tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -2761,7 +2704,7 @@ module completions {
 
   # List recent writes: who changed which rows, when, and with which statement
   export extern "rqctl history" [
-    --since: string           # Only writes at or after this time, like 10:00, "1 hour ago" or 2026-11-20T10:00Z. Without a zone, local time
+    --since: string           # Only writes at or after this time, like 10:00, 1h for one hour ago, or 2026-11-20T10:00Z. Without a zone, local time
     --until: string           # Only writes at or before this time
     --table: string           # Only the changes to this table; may be repeated
     --by: string              # Only the writes of this user
@@ -2925,7 +2868,7 @@ module completions {
 
   # Revert wrong writes or a bad migration, and keep all later writes
   export extern "rqctl undo" [
-    --since: string           # Only writes at or after this time, like 10:00, "1 hour ago" or 2026-11-20T10:00Z. Without a zone, local time
+    --since: string           # Only writes at or after this time, like 10:00, 1h for one hour ago, or 2026-11-20T10:00Z. Without a zone, local time
     --until: string           # Only writes at or before this time
     --table: string           # Only the changes to this table; may be repeated
     --by: string              # Only the writes of this user
@@ -6146,7 +6089,7 @@ module completions {
   ]
 
   def "nu-complete rqctl manual words" [] {
-    [ "tutorial" "install" "production" "backups" "archive" "history" "diff" "recovery" "troubleshooting" "connecting" "kubernetes" "multi-region" "clusters" "automation" "discovery" "stores" "encryption" "watch" "security" "monitoring" "operation" "rows" "large-tables" "changes" "local-reads" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
+    [ "install" "tutorial" "connecting" "production" "history" "schema" "diff" "rows" "large-tables" "changes" "local-reads" "backups" "archive" "stores" "encryption" "watch" "recovery" "troubleshooting" "operation" "monitoring" "security" "proxies" "clusters" "automation" "kubernetes" "multi-region" "discovery" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "rehearse" "configuration" "console" "limits" "long-writes" "history-limits" "backup-details" "watch-limits" "differences" "performance" "changelog" ]
   }
 
   def "nu-complete rqctl manual tls" [] {
@@ -6891,7 +6834,7 @@ module completions {
   export extern "rqctl help node drain" [
   ]
 
-  # End a drain with --hold, without restarting the node
+  # End a drain that --hold has recorded, without restarting the node
   export extern "rqctl help node resume" [
   ]
 
