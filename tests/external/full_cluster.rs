@@ -154,7 +154,10 @@ fn a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again() {
     wait_until("n3 is stalled", || desk.run("rqctl status").1.contains("could not be applied"));
     let batch = "timeout 100 rqctl batch 'DELETE FROM events WHERE id > 5000' --yes --max-lag 1ms";
     desk.expect(batch, 0, "51,001 rows of events deleted");
-    desk.expect("timeout 100 rqctl shrink --yes", 6, "still large on node n3");
+    // The second run has nothing to move, and must still name the node.
+    for _ in 0..2 {
+        desk.expect("timeout 100 rqctl shrink --yes", 6, "still large on node n3");
+    }
 
     let mut stuck = cluster.nodes.pop().unwrap();
     stuck.kill();
