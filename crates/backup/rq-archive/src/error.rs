@@ -15,6 +15,9 @@ pub enum Error {
     /// The database cannot be read or written, or is corrupt.
     #[error("{0}")]
     Database(String),
+    /// A read of the database was ended, for example by its replacement. It can be repeated.
+    #[error("{}", PageReadError::Interrupted)]
+    Interrupted,
     /// A plain file has a rollback journal.
     #[error("{0}")]
     NotInWalMode(String),
@@ -92,6 +95,12 @@ impl Error {
         move |source| rq_blob::Error::File { path: path.to_owned(), source }.into()
     }
 
+    /// Whether the cause is the local database or its disk, rather than the archive.
+    #[must_use]
+    pub fn is_local(&self) -> bool {
+        matches!(self, Self::Database(_) | Self::Interrupted | Self::NotInWalMode(_))
+    }
+
     /// Whether the archive refuses a plain file until the operator acts.
     pub(crate) fn needs_operator(&self) -> bool {
         matches!(
@@ -113,9 +122,8 @@ impl From<PageReadError> for Error {
     fn from(error: PageReadError) -> Self {
         match error {
             PageReadError::NotInWalMode(_) => Self::NotInWalMode(error.to_string()),
-            PageReadError::Interrupted | PageReadError::Local(_) => {
-                Self::Database(error.to_string())
-            }
+            PageReadError::Interrupted => Self::Interrupted,
+            PageReadError::Local(_) => Self::Database(error.to_string()),
         }
     }
 }

@@ -173,13 +173,15 @@ fn claim_and_attempt(
     // The first snapshot, or new keys, may have arrived meanwhile.
     let (head, _) = shared.archive.head()?.ok_or(Error::Empty)?;
     let (scope, began) = (Some(scope_of(&head)), Some(Timestamp::now()));
-    let proof = Proof { scope, began, ..proof.valid_for(Some(&head)) };
+    let former = proof.valid_for(Some(&head));
+    let proof = Proof { scope, began, ..former.clone() };
     shared.archive.swap(PROOF, version, &proof)?;
-    attempt(shared, proof);
+    attempt(shared, proof, former);
     Ok(())
 }
 
-fn attempt(shared: &ServiceState, mut proof: Proof) {
+/// Runs a test and stores its result. `former` is the result before this attempt was claimed.
+fn attempt(shared: &ServiceState, mut proof: Proof, former: Proof) {
     let archive = &shared.archive;
     (proof.wrong_txid, proof.checksums_only) = (None, None);
     let result = test_newest_point(shared, &mut proof);
@@ -187,6 +189,11 @@ fn attempt(shared: &ServiceState, mut proof: Proof) {
     if !shared.pause(Duration::ZERO)
         || (result.is_err() && shared.is_closing.load(Ordering::Relaxed))
     {
+        return;
+    }
+    // A replacement of the database says nothing about the archive, so the test stays due.
+    if matches!(result, Err(Error::Interrupted)) {
+        publish(shared, former);
         return;
     }
     match (&result, &proof.checksums_only) {
@@ -205,7 +212,13 @@ fn attempt(shared: &ServiceState, mut proof: Proof) {
     }
     (proof.ended, proof.error) =
         (Some(Timestamp::now()), result.err().map(|error| error.to_string()));
-    while archive.store.put(PROOF, json(&proof)).is_err() && shared.pause(super::BACKOFF.1) {}
+    publish(shared, proof);
+}
+
+/// Stores a result for all nodes, and shows it in the status.
+fn publish(shared: &ServiceState, proof: Proof) {
+    let store = &shared.archive.store;
+    while store.put(PROOF, json(&proof)).is_err() && shared.pause(super::BACKOFF.1) {}
     lock(&shared.status).proof = proof;
 }
 

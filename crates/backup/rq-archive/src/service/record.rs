@@ -337,7 +337,7 @@ impl Recorder {
     ) -> Result<(), Error> {
         let error = match result {
             Ok(()) => None,
-            Err(error @ (Error::Store(_) | Error::Database(_))) => Some(error),
+            Err(error @ (Error::Store(_) | Error::Database(_) | Error::Interrupted)) => Some(error),
             Err(error) => return Err(error),
         };
         self.shortcut_retries.record(error.as_ref(), duration);
@@ -451,7 +451,7 @@ impl Recorder {
         let streamed = draft.stream(moment, &shared, &self.uploads);
         self.stream_retries.record(streamed.as_ref().err(), began.elapsed());
         match streamed {
-            Err(error @ (Error::Store(_) | Error::Database(_))) => {
+            Err(error @ (Error::Store(_) | Error::Database(_) | Error::Interrupted)) => {
                 shared.report_writing(Some(&error));
                 let is_new_gap = self.gap.is_none() && self.uploads.stored() > 0;
                 lock(&shared.status).gaps += u64::from(is_new_gap);

@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use rq_archive::{ApplicationUser, Database, DatabaseWriter, Leadership, Moments};
-use rq_sqlite::{ChangedPage, PageReaderHandle, PageSet};
+use rq_sqlite::{ChangedPage, PageReadError, PageReaderHandle, PageSet};
 
 use super::*;
 use crate::store::Outcome;
@@ -21,6 +21,8 @@ struct SmallDisk {
     /// Whether the reader of each stream is closed at once, as if the WAL had grown too much.
     cancels: AtomicBool,
     streams: AtomicUsize,
+    /// Whether the next restore test is interrupted, as by a replacement of the database.
+    interrupts: AtomicBool,
 }
 
 impl SmallDisk {
@@ -34,6 +36,7 @@ impl SmallDisk {
             free_bytes: Mutex::new(free_bytes),
             cancels: AtomicBool::new(false),
             streams: AtomicUsize::new(0),
+            interrupts: AtomicBool::new(true),
         });
         let service =
             Service::start(fixture.faulty(), Arc::clone(&disk) as _, fixture.settings.clone());
@@ -65,6 +68,10 @@ impl Database for SmallDisk {
     fn advance(&self) {}
 
     fn track(&self, gently: bool) -> Result<Moments, Error> {
+        let is_restore_test = std::thread::current().name() == Some("rq-arch-proof");
+        if is_restore_test && self.interrupts.swap(false, SeqCst) {
+            return Ok(Box::new(|| Err(PageReadError::Interrupted.into())));
+        }
         self.file.track(gently)
     }
 
@@ -186,4 +193,15 @@ fn verified_checksums_find_damage_but_are_no_restore_test() {
     *disk.free_bytes.lock().unwrap() = u64::MAX;
     wait(|| service.status().proof.time.is_some());
     assert_eq!(service.status().proof.checksums_only, None);
+}
+
+#[test]
+fn an_interrupted_restore_test_is_repeated_instead_of_failing() {
+    let mut fixture = Fixture::new("");
+    fixture.settings.proof_interval = Some(Duration::from_hours(6));
+    let (disk, service) = SmallDisk::start(&fixture, u64::MAX);
+    wait(|| service.status().proof.ended.is_some());
+    assert!(!disk.interrupts.load(SeqCst));
+    let proof = service.status().proof;
+    assert_eq!((proof.error, proof.time.is_some()), (None, true));
 }

@@ -342,7 +342,7 @@ impl WatchedFile {
             return;
         };
         let progress = match &error {
-            Error::Database(_) | Error::NotInWalMode(_) => FileProgress::DatabaseFails,
+            _ if error.is_local() => FileProgress::DatabaseFails,
             Error::Displaced => FileProgress::Displaced,
             _ if error.needs_operator() => FileProgress::Refused,
             _ => FileProgress::StoreFails,
@@ -352,7 +352,7 @@ impl WatchedFile {
             if session.map(Arc::as_ptr) != schedule.session.as_ref().map(Arc::as_ptr) {
                 return;
             }
-            if !matches!(error, Error::Store(_) | Error::Database(_) | Error::NotInWalMode(_)) {
+            if !matches!(error, Error::Store(_)) && !error.is_local() {
                 self.end_session(&mut schedule);
                 if matches!(error, Error::Fenced) {
                     // The next decision shows whether anything is wrong.

@@ -135,7 +135,7 @@ fn failure(archive: &Archive, error: &Error) -> Failure {
             );
         }
         Error::Key(error) => return key_failure(archive, error),
-        Error::Database(_) | Error::NotInWalMode(_) => Exit::Failed,
+        Error::Database(_) | Error::Interrupted | Error::NotInWalMode(_) => Exit::Failed,
         Error::Damaged { .. } | Error::Differs(_) | Error::Lost { has_other_points: false, .. } => {
             Exit::Invalid
         }

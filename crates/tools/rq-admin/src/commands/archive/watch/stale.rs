@@ -100,12 +100,7 @@ async fn examine(
             options.application,
         ) {
             // The watcher reports the failure, and compares the file once that is possible.
-            Err(error)
-                if action == StaleAction::Warn
-                    || matches!(error, Error::Database(_) | Error::NotInWalMode(_)) =>
-            {
-                Ok(None)
-            }
+            Err(error) if action == StaleAction::Warn || error.is_local() => Ok(None),
             examined => Ok(Some((name.to_owned(), examined?))),
         }
     };
