@@ -2648,7 +2648,7 @@ module completions {
   # Return the free pages of the database to the file system, while other writes continue
   export extern "rqctl shrink" [
     --for: string             # Stop after this time. The next run scans again, and has less to move
-    --batch-time: string      # How long each step should take, and so delay other writes [default: 50ms]
+    --batch-time: string      # How long each step should take, and so delay other writes [default: 15ms]
     --max-pages: string       # Maximum number of pages that a step moves [default: 1024]
     --pause: string           # Time between two steps [default: half the time of the last step]
     --max-lag: string         # Wait while the replication lag of a running member exceeds this [default: 1s]

@@ -13,7 +13,7 @@ pub struct Shrink {
     /// Stop after this time. The next run scans again, and has less to move
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     pub time_limit: Option<Duration>,
-    /// How long each step should take, and so delay other writes [default: 50ms]
+    /// How long each step should take, and so delay other writes [default: 15ms]
     #[arg(long, value_name = "TIME", value_parser = duration, help_heading = "Pace")]
     pub batch_time: Option<Duration>,
     /// Maximum number of pages that a step moves [default: 1024]

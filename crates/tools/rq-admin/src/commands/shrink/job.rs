@@ -25,13 +25,14 @@ use crate::{
     cluster::wait_for_long_write,
     commands::paced::{
         connection::{Connection, unexpected_response},
-        pace::{
-            BatchCost, BatchSize, DEFAULT_BATCH_TIME, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries,
-        },
+        pace::{BatchCost, BatchSize, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
     },
     signals::stopped,
 };
 
+/// The default of `--batch-time`. It is shorter than that of `batch`, because a step writes many
+/// pages in its time, and other writes also wait for the checkpoints of those.
+const DEFAULT_STEP_TIME: Duration = Duration::from_millis(15);
 /// How often the job checks a member for which it waits.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A shorter wait for the truncation of the files is not worth a message.
@@ -73,7 +74,7 @@ impl<'a> Job<'a> {
             plan,
             moved_bytes: 0,
             steps: 0,
-            size: BatchSize::new(pages_max, args.batch_time.unwrap_or(DEFAULT_BATCH_TIME)),
+            size: BatchSize::new(pages_max, args.batch_time.unwrap_or(DEFAULT_STEP_TIME)),
             bar: None,
             truncating_since: None,
             last_notice: String::new(),
