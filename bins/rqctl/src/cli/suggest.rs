@@ -1,6 +1,6 @@
 //! Suggests what to type instead of an unknown command.
 
-use std::ffi::OsString;
+use std::{ffi::OsString, path::Path};
 
 use clap::{
     Command,
@@ -8,18 +8,23 @@ use clap::{
 };
 
 /// Words that other tools use, and the commands that do the same here.
-const SYNONYMS: [(&str, &str); 12] = [
+const SYNONYMS: [(&str, &str); 17] = [
     ("cluster", "status"),
     ("info", "status"),
     ("member", "node list"),
     ("members", "node list"),
     ("nodes", "node list"),
     ("decommission", "node remove"),
+    ("restart", "node roll"),
     ("failover", "leader transfer"),
     ("dump", "backup create"),
     ("export", "backup create"),
     ("import", "load"),
     ("pitr", "restore run"),
+    ("rollback", "undo"),
+    ("revert", "undo"),
+    ("migrate", "rehearse"),
+    ("vacuum", "shrink"),
     ("config", "profile list"),
 ];
 
@@ -43,6 +48,12 @@ pub(super) fn with_suggestions(
     let synonym = SYNONYMS.iter().find(|(word, command)| {
         word == unknown && group.is_none_or(|group| command.starts_with(group.get_name()))
     });
+    if !found.is_empty()
+        && let Some((_, command)) = synonym
+    {
+        // `rqctl node restart` more likely means `node roll` than `app restart`.
+        found.insert(0, (*command).to_owned());
+    }
     if found.is_empty() && group.is_none() && (synonym.is_some() || !has_similar) {
         // As in `rqctl cluster status`.
         found = words.get(position + 1).map(|next| commands_named(root, next)).unwrap_or_default();
@@ -82,7 +93,7 @@ pub(super) fn with_suggestions(
 /// command first, as in `rqctl restore FILE`.
 fn with_usual_command(group: &Command, words: &[&str], position: usize) -> Option<String> {
     let value = *words.get(position)?;
-    let is_place = value.contains(['/', '.']);
+    let is_place = value.contains(['/', '.']) || Path::new(value).exists();
     let is_number = value.starts_with(|first: char| first.is_ascii_digit());
     let missing = match group.get_name() {
         "restore" if is_place => "run",

@@ -227,6 +227,7 @@ fn beginner_mistakes_are_accepted_or_explained() {
         ("backup create copy --fields=size", 3, "the change was made, but unknown field"),
         ("leader stepdown --yes -ojson --fields=id", 3, "the change was made, but unknown field"),
         ("backup create copy --max-age=7d", 0, "nothing to do"),
+        ("restore copy", 2, "did you mean: rqctl restore run copy"),
         ("backup create copy --max-age=0d", 2, "greater than zero"),
     ] {
         let ended =
