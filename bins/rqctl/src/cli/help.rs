@@ -17,7 +17,7 @@ Common tasks:
   Check the cluster   rqctl status, rqctl top, rqctl doctor
   Back up             rqctl backup create FILE, rqctl backup verify FILE
   Restart or remove   rqctl node roll -- COMMAND, rqctl node remove ID
-  Change much data    rqctl rehearse FILE, rqctl batch SQL, rqctl shrink
+  Make large changes  rqctl rehearse FILE, rqctl batch SQL, rqctl shrink
   Find a mistake      rqctl history --since 1h
   Get instructions    rqctl runbook
 

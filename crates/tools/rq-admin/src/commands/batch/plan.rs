@@ -126,7 +126,7 @@ impl Plan {
         }
         if let Some(rows) = self.position.rows_left {
             notes.push(format!(
-                "Each batch evaluates the condition anew; the job changes at most {}",
+                "Each batch evaluates the condition again; the job changes at most {}",
                 quantity(rows, "row")
             ));
         }
