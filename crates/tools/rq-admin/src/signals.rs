@@ -98,6 +98,8 @@ pub async fn report_interruption<T>(
 
 /// Lets the process continue if its terminal closes, as under `nohup`. A job whose position is only
 /// in memory could not be continued otherwise, and nobody would see the command that it prints.
+///
+/// The shell resets this setting for each command, in [`begin_shell_command`].
 pub fn ignore_hangups() {
     IGNORES_HANGUPS.store(true, Ordering::Relaxed);
     if is_hangup_fatal() || !cfg!(target_os = "linux") {
