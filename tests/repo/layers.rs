@@ -489,11 +489,55 @@ fn each_layer_of_the_node_uses_only_lower_layers() {
     for (from, to) in imports::at_depth(&edges, 1) {
         assert!(rank(&from[0]) > rank(&to[0]), "{from:?} may not use {to:?}");
     }
-    // `hosting` only groups modules: writes wait for its leases, and its mounts and directories use writes.
+    // The parts of `hosting` count separately: writes call its hooks, and its mounts and directories use writes.
     let ungroup =
         |path: imports::ItemPath| path.into_iter().filter(|name| name != "hosting").collect();
     let edges = edges.into_iter().map(|(from, to)| (ungroup(from), ungroup(to))).collect();
     assert_eq!(imports::in_cycles(imports::at_depth(&edges, 2)), [""; 0]);
+}
+
+/// Lists the imports by which the core of `rq-node` bypasses the interface of hosting.
+fn bypasses_of_hosting(edges: &imports::Imports) -> Vec<String> {
+    // The modules that define `Hosting` and `WriteHooks`.
+    let interface = ["serving::hosting", "serving::hosting::write_hooks"];
+    let mut bypasses = Vec::new();
+    for (from, to) in edges {
+        let (from, to) = (from.join("::"), to.join("::"));
+        // The node's entry points for hosting take and return its types.
+        let is_core = !from.starts_with("serving::hosting") && from != "api::node::hosting";
+        if is_core && to.starts_with("serving::hosting") && !interface.contains(&to.as_str()) {
+            bypasses.push(format!("{from} -> {to}"));
+        }
+    }
+    bypasses
+}
+
+#[test]
+fn the_core_of_the_node_uses_only_the_interface_of_hosting() {
+    assert_eq!(bypasses_of_hosting(&imports_of("crates/server/rq-node")), [""; 0]);
+    // While the submodules are private, the compiler rejects the paths that the scan could miss.
+    let path = workspace_root().join("crates/server/rq-node/src/serving/hosting/mod.rs");
+    for line in fs::read_to_string(path).unwrap().lines() {
+        assert!(!(line.starts_with("pub") && line.contains(" mod ")), "hosting has {line}");
+    }
+}
+
+#[test]
+fn a_bypass_of_hosting_is_found_through_a_re_export() {
+    let src = tempfile::tempdir().unwrap();
+    fs::create_dir_all(src.path().join("serving/hosting")).unwrap();
+    for (file, code) in [
+        ("lib.rs", "mod serving;"),
+        ("serving/mod.rs", "mod hosting;\nmod read;\nmod write;"),
+        ("serving/hosting/mod.rs", "mod leases;\npub(crate) use self::leases::LeaseTable;"),
+        ("serving/hosting/leases.rs", "struct LeaseTable;"),
+        ("serving/read.rs", "use crate::serving::hosting::Hosting;"),
+        ("serving/write.rs", "use crate::serving::hosting::LeaseTable;"),
+    ] {
+        fs::write(src.path().join(file), code).unwrap();
+    }
+    let bypasses = bypasses_of_hosting(&imports::between_files(src.path()));
+    assert_eq!(bypasses, ["serving::write -> serving::hosting::leases"]);
 }
 
 #[test]

@@ -5,15 +5,14 @@ pub use rq_transport::fuzzing::Decoder;
 
 use crate::{
     replication::{raft, rpc, snapshot},
-    serving::hosting::{directory, mount},
+    serving::hosting,
 };
 
 /// Returns all decoders.
 pub fn decoders() -> Vec<Decoder> {
     [
         rq_transport::fuzzing::DECODERS.as_slice(),
-        &directory::fuzzing::DECODERS,
-        &mount::fuzzing::DECODERS,
+        hosting::decoders().as_slice(),
         &raft::fuzzing::DECODERS,
         &rpc::fuzzing::DECODERS,
         &snapshot::fuzzing::DECODERS,

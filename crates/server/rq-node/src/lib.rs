@@ -45,12 +45,13 @@
 //! | [`base`] | `error`, `options`, `request`, `environment`; `identity` holds the node and cluster IDs; `command` defines what an entry holds; `observe` has status and metrics |
 //! | [`state_machine`] | `engine` and `apply` apply entries; `progress` tracks their position; `parking` stops at an entry that cannot be applied; `cdc` and `history` record row changes; `backup` creates backups |
 //! | [`replication`] | `raft` replicates the log; `rpc` finds the leader and carries other requests; `snapshot` sends a database; `stores` opens the data directory |
-//! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `history` searches and undoes writes; `mount` and `leases` serve mounts; `directory` stores the files of applications, and `kind` keeps SQL away from them |
+//! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `history` searches and undoes writes; `hosting` serves the mounts and directories of applications, and `kind` keeps SQL away from those directories |
 //! | [`control`] | `cluster` manages the members; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `cancelling` ends a long write; `maintenance` checkpoints, purges the log and watches the disk |
 //! | [`api`] | `node` opens, closes, reports status and dispatches requests; `session` is a client's connection |
 //!
 //! # Invariants
 //! - Only `replication/raft/` names openraft.
+//! - The core reaches hosting only through the two types of [`serving::hosting`], so it can be read without that module.
 //! - `command::Stamper` is the only place where clock and randomness enter the log.
 //! - An entry is purged from the log only after the database file holds it durably.
 //! - A request is committed at most once.
@@ -113,9 +114,9 @@ pub use rq_sqlite::{
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;
 pub use serving::history::undo::UndoResponse;
-pub use serving::hosting::directory::DirectoryStatus;
-pub use serving::hosting::leases::{ArchiveComparison, MountRole, MountStatus, Predecessor};
-pub use serving::hosting::mount::pages::PageResponse;
+pub use serving::hosting::{
+    ArchiveComparison, DirectoryStatus, MountRole, MountStatus, PageResponse, Predecessor,
+};
 pub use serving::load::{LoadProgress, Replacement, ReplacementError, ScriptRun, StagedLoad};
 pub use serving::read::long::{CancelOnDrop, LongRead};
 pub use serving::read::running::RunningRead;

@@ -1,4 +1,4 @@
-//! Layer 4: serves the reads, writes, transactions, loads, mounts and directories of clients.
+//! Layer 4: serves the reads, writes, transactions and loads of clients, and the hosts of applications.
 
 pub(crate) mod history;
 pub(crate) mod hosting;
@@ -18,6 +18,5 @@ pub(crate) struct ServingLayer {
     pub(crate) loads: Arc<load::Loads>,
     pub(crate) transactions: Arc<transaction::Transactions>,
     pub(crate) shrinks: shrink::Shrinks,
-    pub(crate) mounts: Arc<hosting::mount::Mounts>,
-    pub(crate) directories: Arc<hosting::directory::Directories>,
+    pub(crate) hosting: hosting::Hosting,
 }

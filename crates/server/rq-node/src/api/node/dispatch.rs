@@ -330,7 +330,7 @@ impl Node {
         time_left: Option<Duration>,
     ) -> Result<RpcResponse, Error> {
         let inner = self.open_inner()?;
-        let ServingLayer { writes, reads, loads, mounts, transactions, shrinks, .. } =
+        let ServingLayer { writes, reads, loads, hosting, transactions, shrinks, .. } =
             &*inner.serving;
         let ControlLayer { membership, checks, .. } = &*inner.control;
 
@@ -347,7 +347,7 @@ impl Node {
             RpcRequest::Revoke(tag) => writes.revoke(tag).await.map(RpcResponse::Index),
             RpcRequest::Transaction(bytes) => inner.serve_transaction(bytes, credentials).await,
             RpcRequest::Session(bytes) => inner.serve_session(bytes, credentials).await,
-            RpcRequest::Mount(call) => mounts.serve(call).await.map(RpcResponse::Mount),
+            RpcRequest::Mount(call) => hosting.serve_mount(call).await.map(RpcResponse::Mount),
             RpcRequest::Directory(call) => inner.serve_directory(call, credentials).await,
             RpcRequest::Relay(call) => inner.serve_relay(call).await,
             RpcRequest::HistoryPage(_) | RpcRequest::HistoryChunk(_) | RpcRequest::Undo(_) => {

@@ -3,15 +3,14 @@
 mod archive;
 mod backups;
 mod cdc;
-mod directories;
 mod dispatch;
 mod forgetting;
 mod history;
+mod hosting;
 mod loads;
 mod long_writes;
 mod member_status;
 mod members;
-mod mounts;
 mod opening;
 pub(crate) mod peers;
 mod relay;

@@ -56,7 +56,6 @@ use crate::{
         snapshot::{Receiver, TransferOptions, Transfers},
         stores::Stores,
     },
-    serving::hosting::{directory, mount::renewal},
     state_machine::{
         StateLayer, backup::DatabaseCopier, damage::DamageRecord, engine::Engine, parking::Parking,
         progress::Progress, space::DiskSpace,
@@ -97,8 +96,7 @@ impl Node {
         tokio::spawn(quorum_watch::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(failover::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(early_election::watch(Arc::downgrade(&inner.control.membership)));
-        tokio::spawn(renewal::maintain_registry(Arc::downgrade(&inner.serving.mounts)));
-        tokio::spawn(directory::maintain(Arc::downgrade(&inner.serving.directories)));
+        inner.serving.hosting.spawn_tasks();
         tokio::spawn(latency::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(skipping::watch(Arc::downgrade(&inner.control.checks)));
         tokio::spawn(skipping::obtain_fence(

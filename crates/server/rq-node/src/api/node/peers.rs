@@ -46,7 +46,7 @@ pub struct MemberReport {
 impl Node {
     /// The IDs of the clusters from which this node's cluster was recovered.
     pub fn recovered_from(&self) -> Vec<String> {
-        self.inner.recovered_from()
+        self.inner.serving.hosting.recovered_from()
     }
 
     /// When this node was told that it was removed from its cluster, in milliseconds since 1970.
@@ -175,13 +175,6 @@ impl Node {
 }
 
 impl Inner {
-    /// The IDs of the clusters from which this node's cluster was recovered.
-    pub(super) fn recovered_from(&self) -> Vec<String> {
-        self.serving.mounts.leases.with_table(|table| {
-            table.history.predecessors.iter().map(|earlier| earlier.cluster.clone()).collect()
-        })
-    }
-
     /// Why members were last refused, by node ID.
     pub(super) fn refusals(&self) -> BTreeMap<String, PeerFailure> {
         let consensus = &self.replication.consensus;
@@ -258,7 +251,7 @@ impl Inner {
                     let error =
                         if recovered_from.iter().any(|earlier| self.base.identity.is(earlier)) {
                             PeerError::Successor { address, cluster }
-                        } else if self.recovered_from().contains(cluster) {
+                        } else if self.serving.hosting.recovered_from().contains(cluster) {
                             PeerError::Predecessor { address, cluster }
                         } else {
                             PeerError::OtherCluster { address, cluster }

@@ -16,7 +16,7 @@ use crate::{
         observe::{clients::Client, histogram::Times, metrics::WriteTimes},
     },
     replication::{raft::consensus::View, rpc::message::Metadata},
-    serving::{hosting::directory::has_space_to_lead, read::gather::ValueCollector},
+    serving::{hosting::Hosting, read::gather::ValueCollector},
 };
 
 /// VM steps allowed for a query of page statistics.
@@ -301,8 +301,8 @@ impl Inner {
         let has_stopped = self.state.progress.stop_reason().is_some();
         let disk = if has_stopped { DiskState::Stuck } else { self.state.progress.disk() };
         let may_lead = self.replication.consensus.may_lead(self.base.environment.sqlite());
-        let space = (self.state.space.directory_reserve() > 0).then(|| self.state.space.measure());
-        let may_lead = may_lead && space.is_none_or(has_space_to_lead);
+        let space = self.serving.hosting.space_report();
+        let may_lead = may_lead && space.is_none_or(Hosting::has_space_to_lead);
         let (membership_index, member_ids) = self.replication.consensus.committed_members();
         let refusals = if view.leads { self.refusals() } else { [].into() };
         Metadata {
@@ -327,7 +327,7 @@ impl Inner {
             memory_bytes: Some(self.base.options.limits.memory_bytes),
             space,
             bootstraps: self.control.membership.candidates.is_candidate(),
-            recovered_from: self.recovered_from(),
+            recovered_from: self.serving.hosting.recovered_from(),
             refusal_codes: refusals
                 .iter()
                 .map(|(id, refusal)| (id.clone(), ErrorCodes::of(refusal)))

@@ -112,7 +112,7 @@ impl Inner {
             AttemptStatus::Committed(outcome, id) => {
                 let index = id.index;
                 self.base.metrics.writes_recovered.add(1);
-                self.serving.writes.leases.wait_until_visible(index, None).await;
+                self.serving.writes.hosting.wait_until_visible(index).await;
                 match outcome.error {
                     Some(error) => Err(Error::of_entry(error)),
                     None => {

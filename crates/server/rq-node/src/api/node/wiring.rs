@@ -17,11 +17,7 @@ use crate::{
     replication::{ReplicationLayer, rpc::forward::Router},
     serving::{
         ServingLayer,
-        hosting::{
-            directory::Directories,
-            leases::MountLeases,
-            mount::{Mounts, pages::PageReaders},
-        },
+        hosting::{Hosting, WriteHooks},
         kind::KindCache,
         load::Loads,
         read::{ROUND_TIMEOUT, Reads, archive::ArchiveReaders, passing::Passing, rounds::Rounds},
@@ -83,16 +79,7 @@ impl LowerLayers {
             state: Arc::clone(state),
             replication: Arc::clone(replication),
         });
-        let mounts = Arc::new(Mounts {
-            leases: Arc::clone(&writes.leases),
-            page_readers: PageReaders::default(),
-            write_lock: Arc::clone(&lock),
-            writes: Arc::clone(&writes),
-            reads: Arc::clone(&reads),
-            base: Arc::clone(base),
-            state: Arc::clone(state),
-            replication: Arc::clone(replication),
-        });
+        let hosting = Hosting::new(&writes, &reads, &lock);
         let transactions = Arc::new(Transactions {
             lock,
             process: identity::random(&base.environment),
@@ -112,9 +99,8 @@ impl LowerLayers {
             state: Arc::clone(state),
             replication: Arc::clone(replication),
         });
-        let directories = Arc::new(Directories::new(Arc::clone(&mounts)));
         let shrinks = Shrinks::new(Arc::clone(&transactions));
-        ServingLayer { writes, reads, loads, transactions, shrinks, mounts, directories }
+        ServingLayer { writes, reads, loads, transactions, shrinks, hosting }
     }
 
     fn writes(&self, lock: Arc<WriteLock>) -> Arc<Writes> {
@@ -135,12 +121,7 @@ impl LowerLayers {
         Arc::new(Writes {
             batcher,
             space,
-            leases: Arc::new(MountLeases::new(
-                state.engine.readers.clone(),
-                replication.consensus.clone(),
-                Arc::clone(&state.progress),
-                Arc::clone(base),
-            )),
+            hosting: WriteHooks::new(base, state, replication),
             kind: KindCache::new(state.engine.readers.clone()),
             awaits_initial_database: AtomicBool::new(false),
             fetches_initial_database: AtomicBool::new(false),

@@ -9,8 +9,8 @@
 //! Disks of one cluster tend to fill up together. Leadership only goes to a member whose disk is in a better state, so
 //! it stays where it is if all are equal.
 //!
-//! A leader whose SQLite version may not lead hands over in the same way (`upgrading`). So does one that has little
-//! space for directories, while a majority has more (`serving/hosting/directory/space.rs`).
+//! A leader whose SQLite version may not lead hands over in the same way (`upgrading`). So does one for which
+//! hosting names successors with more space (`Hosting::successors`).
 //!
 //! This is a task of its own because the cluster's other background tasks wait for entries to be committed, which a
 //! disk that does not respond may prevent.
@@ -188,11 +188,8 @@ impl Maintainer {
             .filter(|(_, seen)| must_yield && now < *seen + HAND_BACK_DELAY)
             .map(|(raft_id, _)| raft_id);
         let rating = if must_yield { DiskState::Stuck } else { state };
-        let successors = if rating == DiskState::Stuck {
-            Vec::new()
-        } else {
-            self.serving.directories.successors()
-        };
+        let successors =
+            if rating == DiskState::Stuck { Vec::new() } else { self.serving.hosting.successors() };
         let rating = if successors.is_empty() { rating } else { DiskState::Short };
         if rating == DiskState::Healthy || !watch.handovers.is_due(now) || !consensus.leads() {
             return;

@@ -156,7 +156,7 @@ impl Undo<'_> {
         if let Some(entry) = entry {
             let Some(id) = self.propose(entry).await? else { return Ok(None) };
             drop(lock);
-            writes.leases.wait_until_visible(id.index, None).await;
+            writes.hosting.wait_until_visible(id.index).await;
             (report.outcome, report.id) = (UndoOutcome::Done, Some(id));
         }
         Ok(Some(UndoResponse { report, skipped_rows: skipped_rows.into() }))

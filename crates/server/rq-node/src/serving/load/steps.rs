@@ -67,7 +67,7 @@ impl Loads {
         }
         match self.state.engine.incoming_loads.load_outcome(load) {
             Some(LoadOutcome::Committed(index)) => {
-                self.writes.leases.wait_until_visible(index, None).await;
+                self.writes.hosting.wait_until_visible(index).await;
                 Ok(index)
             }
             Some(LoadOutcome::Aborted) if matches!(error, Error::Request(_) | Error::DatabaseChanged) => Err(error),
@@ -150,9 +150,8 @@ impl Loads {
             return Ok(mark);
         }
         let is_commit = matches!(step.part, Part::Commit { .. });
-        let leases = &self.writes.leases;
-        let _pause =
-            if is_commit { Some(Box::pin(leases.revoke_directories()).await?) } else { None };
+        let hosting = &self.writes.hosting;
+        let _pause = if is_commit { Some(hosting.before_replacement().await?) } else { None };
         let client = ClientScope::current();
         let is_script = condition.is_some_and(|condition| !condition.is_restore);
         let scope =
@@ -162,11 +161,11 @@ impl Loads {
             .await?;
         client.add_writes(&scope.writes());
         if is_commit {
-            leases.wait_until_visible(proposed.index, None).await;
+            hosting.wait_until_visible(proposed.index).await;
             if condition.is_none_or(|condition| condition.is_restore)
                 && proposed.outcome.error.is_none()
             {
-                Box::pin(leases.record_restore()).await;
+                hosting.after_restore().await;
             }
         }
         match proposed.outcome.error {

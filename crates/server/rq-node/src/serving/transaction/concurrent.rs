@@ -59,7 +59,7 @@ impl Transactions {
         }
         // In a queue, the commits of the earlier transactions are usually the confirmation.
         let needs_confirmation = needs_confirmation && !self.freshness.covers(arrival);
-        self.writes.leases.wait_until_reconnected().await;
+        self.writes.hosting.before_write().await;
         let applied = self.state.progress.applied();
         // A follower can apply an entry before the leader does.
         let is_behind = call.valid_at.is_some_and(|index| index > applied.index);

@@ -85,10 +85,10 @@ impl Transactions {
         }
     }
 
-    /// Attributes a committed write to the client, and waits until every mount can see the write.
+    /// Attributes a committed write to the client, and waits until the write is visible to all readers.
     pub(super) async fn acknowledge(&self, id: WriteId) {
         ClientScope::current().add_writes(&[id]);
-        self.writes.leases.wait_until_visible(id.index, None).await;
+        self.writes.hosting.wait_until_visible(id.index).await;
     }
 
     /// Validates and proposes commits, given with their tickets. The caller holds the write lock.

@@ -179,7 +179,7 @@ impl Transactions {
         &self,
         claimant: Claimant,
     ) -> Result<LockUseGuard<'_>, SessionError> {
-        self.writes.leases.wait_until_reconnected().await;
+        self.writes.hosting.before_write().await;
         let holds = &self.writes.batcher.holds;
         let limits = self.base.options.transactions;
         let id = claimant.id;
@@ -409,7 +409,7 @@ impl Transactions {
         match entry.outcome.error {
             None => {
                 self.lock.release(id);
-                self.writes.leases.wait_until_visible(entry.index, None).await;
+                self.writes.hosting.wait_until_visible(entry.index).await;
                 Ok(Reply::Committed(None))
             }
             Some(_) if !follows_base => Ok(Reply::SendTranscript),

@@ -42,7 +42,7 @@ use crate::{
     },
     replication::ReplicationLayer,
     serving::{
-        hosting::leases::MountLeases,
+        hosting::WriteHooks,
         kind::KindCache,
         write::{
             batcher::Batcher,
@@ -61,7 +61,7 @@ const HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) struct Writes {
     pub(crate) batcher: Batcher,
     pub(crate) space: Arc<ClusterSpace>,
-    pub(crate) leases: Arc<MountLeases>,
+    pub(crate) hosting: WriteHooks,
     pub(crate) kind: KindCache,
     /// Whether the cluster still waits for its initial database to be installed.
     pub(crate) awaits_initial_database: AtomicBool,
@@ -107,7 +107,7 @@ impl Writes {
         if session.is_some() {
             self.check_session_rules()?;
         }
-        self.leases.wait_until_reconnected().await;
+        self.hosting.before_write().await;
         let shapes = self.shapes.of(&request.statements);
         let mut proposed = match parts::of(&request) {
             _ if let Some(mark) = unless_changed => {
@@ -125,7 +125,7 @@ impl Writes {
             }
         }
         self.count(&shapes, &proposed.outcome.results);
-        self.leases.wait_until_visible(proposed.index, None).await;
+        self.hosting.wait_until_visible(proposed.index).await;
         Ok(proposed)
     }
 

@@ -47,6 +47,7 @@ pub use self::{
     status::{MountRole, MountStatus},
 };
 pub(crate) use self::{
+    operations::GrantPause,
     registry::{MOUNTED, Registry},
     table::LeaseTable,
 };

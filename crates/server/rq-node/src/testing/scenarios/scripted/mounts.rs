@@ -136,11 +136,11 @@ fn no_lease_is_granted_once_the_deregistration_is_proposed() {
     with_tables(keep_log, &async |story, leader| {
         let mut mount = story.mount(1, leader).await;
         let target = story.target(leader);
-        let mounts = &target.0.inner().serving.mounts;
+        let serving = &target.0.inner().serving;
         // The deregistration is decided, and then waits behind a slow entry.
-        let stall = mounts.writes.batcher.stall().await;
+        let stall = serving.writes.batcher.stall().await;
         milliseconds(1100).await;
-        assert!(mounts.leases.with_table(|table| table.registry.readers == [1]));
+        assert_eq!(serving.hosting.registered_readers(), [1]);
         let leases = mount.renew(&target).await.unwrap();
         tokio::join!(biased; story.acknowledged_write(leader), async {
             milliseconds(10).await;
