@@ -85,7 +85,24 @@ impl fmt::Display for SpaceExceeded<'_> {
 pub struct LoggedError<'a>(pub &'a str);
 
 impl<'a> LoggedError<'a> {
+    /// The code of a write that has exceeded `-limit-write-steps`.
+    pub const WRITE_STEPS: &'static str = "limit_write_steps";
+    /// The code of a transaction that has exceeded `-limit-lock-hold`.
+    pub const LOCK_HOLD: &'static str = "limit_lock_hold";
+    const OTHER: &'static str = "other";
     const PREFIX: &'static str = "statement failed: ";
+
+    /// The code that the node logs in the field `code`. Readers rely on that field, because the
+    /// wording of another release may differ.
+    pub fn code(self) -> &'static str {
+        if StepsExceeded::matches(self.0) {
+            Self::WRITE_STEPS
+        } else if self.0.contains("(-limit-lock-hold)") {
+            Self::LOCK_HOLD
+        } else {
+            Self::OTHER
+        }
+    }
 
     /// Recognizes a message of the log.
     pub fn parse(message: &'a str) -> Option<Self> {

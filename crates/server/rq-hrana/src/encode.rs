@@ -99,7 +99,8 @@ impl Json {
     /// Writes an error. Its message may quote SQL, so it is shortened if it does not fit.
     pub(crate) fn failure(&mut self, failure: &HranaError) -> &mut Self {
         // `rqctl rehearse` reads this message.
-        tracing::debug!(component = "http", "{}", LoggedError(&failure.message));
+        let logged = LoggedError(&failure.message);
+        tracing::debug!(component = "http", code = logged.code(), "{logged}");
         let whole = self.attempt(|json| {
             json.put(failure);
             Ok(())

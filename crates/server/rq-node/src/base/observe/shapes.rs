@@ -146,6 +146,7 @@ impl Shapes {
         if let Some(error) = error {
             tracing::debug!(
                 component = "db",
+                code = LoggedError(&error).code(),
                 "{}, in: {}",
                 LoggedError(&error),
                 abbreviate(&shape.sql)

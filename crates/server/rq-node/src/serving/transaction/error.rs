@@ -177,3 +177,28 @@ pub(super) fn aborted_by_operator() -> SessionError {
         "the transaction was aborted by an operator".to_owned(),
     ))
 }
+
+#[cfg(test)]
+mod tests {
+    use rq_sql::messages::LoggedError;
+
+    use super::*;
+
+    #[test]
+    fn only_errors_of_the_limit_on_holding_the_lock_are_logged_with_its_code() {
+        let limit = Duration::from_secs(1);
+        for (error, has_code) in [
+            (held_too_long(limit), true),
+            (revalidated_too_long(limit), true),
+            (held_beyond_idle_limit(limit), false),
+            (lock_timeout(limit), false),
+        ] {
+            let message = error.to_string();
+            assert_eq!(
+                LoggedError(&message).code() == LoggedError::LOCK_HOLD,
+                has_code,
+                "{message}"
+            );
+        }
+    }
+}

@@ -2,6 +2,7 @@
 
 use std::{
     cell::Cell,
+    collections::BTreeSet,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -118,11 +119,21 @@ pub(super) async fn count_statements(client: &Client) -> Result<u64, Failure> {
     Ok(list.statements.iter().map(|counts| counts.runs).sum())
 }
 
-/// The last SQL errors in the node's log, oldest first. Some tools do not print them.
-pub(super) async fn sql_errors(node: &mut TemporaryNode) -> Result<Vec<String>, Failure> {
+/// The SQL errors in the node's log. Some tools do not print them.
+#[derive(Default)]
+pub(super) struct SqlErrors {
+    /// The last messages, oldest first.
+    pub(super) messages: Vec<String>,
+    /// The codes of all errors; see [`LoggedError::code`].
+    pub(super) codes: BTreeSet<String>,
+}
+
+/// Reads the errors that the node has logged so far.
+pub(super) async fn sql_errors(node: &mut TemporaryNode) -> Result<SqlErrors, Failure> {
     let marker = Statement::new(format!("/*rq*/SELECT {END_MARKER}"));
     node.client.query(&[marker], &Params::default()).await?;
     let mut errors = Vec::<String>::new();
+    let mut codes = BTreeSet::new();
     while let Ok(Some(line)) = tokio::time::timeout(LOG_TIMEOUT, node.next_log_line()).await {
         let event: Value = serde_json::from_str(&line).unwrap_or_default();
         let message = event["message"].as_str().unwrap_or_default();
@@ -130,10 +141,37 @@ pub(super) async fn sql_errors(node: &mut TemporaryNode) -> Result<Vec<String>, 
         if error.contains(END_MARKER) {
             break;
         }
+        codes.insert(code_of(&event, error).to_owned());
         // libSQL's protocol logs an error a second time, without the statement.
         if errors.last().is_none_or(|last| !last.starts_with(error)) {
             errors.push(error.to_owned());
         }
     }
-    Ok(errors.split_off(errors.len().saturating_sub(ERRORS_MAX)))
+    let messages = errors.split_off(errors.len().saturating_sub(ERRORS_MAX));
+    Ok(SqlErrors { messages, codes })
+}
+
+/// The code of the event that has logged `error`.
+fn code_of<'a>(event: &'a Value, error: &str) -> &'a str {
+    match event["fields"]["code"].as_str() {
+        Some(code) => code,
+        // An `rqd` before 0.9.0 logs no code, so only its text can tell.
+        None => LoggedError(error).code(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rq_sql::messages::StepsExceeded;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_text_of_an_error_counts_only_without_a_code() {
+        let text = StepsExceeded(5).to_string();
+        assert_eq!(code_of(&json!({}), &text), LoggedError::WRITE_STEPS);
+        let event = json!({ "fields": { "code": LoggedError::LOCK_HOLD } });
+        assert_eq!(code_of(&event, &text), LoggedError::LOCK_HOLD);
+    }
 }

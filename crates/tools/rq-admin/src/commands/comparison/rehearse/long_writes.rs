@@ -1,10 +1,10 @@
 //! Advises on a migration that holds up other writes for long.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use rq_client::Client;
 use rq_history::document::Criteria;
-use rq_sql::{batch::BatchStatement, messages::StepsExceeded, split::statements};
+use rq_sql::{batch::BatchStatement, messages::LoggedError, split::statements};
 use rq_terminal::settings::duration;
 
 use crate::{
@@ -51,10 +51,10 @@ pub(super) async fn batch_advice(copy: &Client, longest_wait: Duration) -> Vec<S
 
 /// Suggests `batch` if a tool has exceeded `-limit-write-steps`. Inside a transaction, the error
 /// has neither that advice nor the statement.
-pub(super) fn steps_advice(sql_errors: &[String]) -> Option<String> {
+pub(super) fn steps_advice(error_codes: &BTreeSet<String>) -> Option<String> {
     let advice = "The migration exceeds -limit-write-steps; if an UPDATE or DELETE is the cause, \
                   run it separately with rqctl batch";
-    sql_errors.iter().any(|error| StepsExceeded::matches(error)).then(|| advice.to_owned())
+    error_codes.contains(LoggedError::WRITE_STEPS).then(|| advice.to_owned())
 }
 
 /// Warns if a tool's transaction has exceeded `-limit-lock-hold`, or could on a slower machine.
@@ -62,10 +62,10 @@ pub(super) fn steps_advice(sql_errors: &[String]) -> Option<String> {
 pub(super) fn lock_advice(
     flags: &[String],
     longest_wait: Duration,
-    sql_errors: &[String],
+    error_codes: &BTreeSet<String>,
 ) -> Option<String> {
     const REMEDY: &str = "add /lock/hold/ to the path of the tool's URL, and connect as a user with the permission load";
-    if sql_errors.iter().any(|error| error.contains(LOCK_HOLD_FLAG)) {
+    if error_codes.contains(LoggedError::LOCK_HOLD) {
         return Some(format!("Warning: the migration exceeds {LOCK_HOLD_FLAG}; {REMEDY}"));
     }
     let limit = flags.iter().find_map(|flag| flag.strip_prefix(LOCK_HOLD_FLAG)?.strip_prefix('='));
@@ -89,7 +89,8 @@ mod tests {
     fn a_wait_near_the_limit_causes_a_warning() {
         for (limit, seconds, warns) in [("10s", 4, false), ("10s", 6, true), ("0s", 60, false)] {
             let flags = [format!("-limit-lock-hold={limit}")];
-            assert_eq!(lock_advice(&flags, Duration::from_secs(seconds), &[]).is_some(), warns);
+            let advice = lock_advice(&flags, Duration::from_secs(seconds), &BTreeSet::new());
+            assert_eq!(advice.is_some(), warns);
         }
     }
 }

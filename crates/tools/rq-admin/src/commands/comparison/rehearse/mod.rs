@@ -134,22 +134,21 @@ async fn observe(
         }
         outcome => outcome,
     };
+    let cluster_change = unless_stopped(async { Ok(checking.await) }, INTERRUPTED).await?;
+    let has_used_copy =
+        open_marker.exists() || copy::count_statements(&node.client).await? != earlier_statements;
+    let errors = if is_tool { copy::sql_errors(node).await? } else { copy::SqlErrors::default() };
     let mut observed = Observations {
         outcome,
         longest_wait,
-        cluster_change: unless_stopped(async { Ok(checking.await) }, INTERRUPTED).await?,
-        has_used_copy: open_marker.exists()
-            || copy::count_statements(&node.client).await? != earlier_statements,
-        sql_errors: if is_tool { copy::sql_errors(node).await? } else { Vec::new() },
+        cluster_change,
+        has_used_copy,
+        sql_errors: errors.messages,
         advice: long_writes::batch_advice(&node.client, longest_wait).await,
     };
     if is_tool {
-        observed.advice.extend(long_writes::steps_advice(&observed.sql_errors));
-        observed.advice.extend(long_writes::lock_advice(
-            &setup.flags,
-            longest_wait,
-            &observed.sql_errors,
-        ));
+        observed.advice.extend(long_writes::steps_advice(&errors.codes));
+        observed.advice.extend(long_writes::lock_advice(&setup.flags, longest_wait, &errors.codes));
     }
     Ok(observed)
 }
