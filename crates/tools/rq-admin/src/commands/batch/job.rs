@@ -18,6 +18,7 @@ use tokio::time::{sleep, sleep_until};
 
 use super::{
     key::Key,
+    leaves,
     plan::{self, Plan, QUERY_TIMEOUT, SCHEMA_VERSION, within},
     position::{KeyRange, Position},
     queries::Queries,
@@ -128,7 +129,12 @@ impl<'a> Job<'a> {
                 Err(error) if !self.in_doubt.is_empty() => return Err(error.failure),
                 Err(error) if error.is_too_large() && self.size.shrink() => {}
                 Err(error) if error.is_query_timeout() && self.shrink_window() => {}
-                Err(RequestError { failure, .. }) => {
+                Err(error) => {
+                    let failure = if error.violates_foreign_key() {
+                        leaves::advise(&self.queries, error.failure)
+                    } else {
+                        error.failure
+                    };
                     delay = retries.delay_after(&failure).ok_or_else(|| failure.clone())?;
                     // Each host words the same outage differently, so only its kind is compared.
                     if outage.replace(failure.exit) != Some(failure.exit) {

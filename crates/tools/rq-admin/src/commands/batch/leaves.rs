@@ -1,7 +1,6 @@
 //! Advises a purge that has failed because the rows of its table refer to each other.
 
 use rq_sql::{
-    export::is_missing_parent,
     quote_identifier,
     schema::{ConstraintKind, ObjectKind, TableDefinition},
 };
@@ -13,7 +12,6 @@ use super::queries::Queries;
 /// usually reach a parent before its children.
 pub(super) fn advise(queries: &Queries, mut failure: Failure) -> Failure {
     if queries.statement.is_delete()
-        && is_missing_parent(&failure.message)
         && let Some(condition) = leaf_condition(queries)
     {
         failure.message += &format!(

@@ -82,7 +82,6 @@ async fn plan_and_run(context: &Context, args: &Batch, sql: &str) -> Result<JobO
     let progress = Progress::of_rows("batch", plan.rows, context.progress());
     let mut job = Job::new(context, args, connection, plan);
     let result = Box::pin(job.run(progress)).await;
-    let result = result.map_err(|failure| leaves::advise(&job.queries, failure));
     job.hosts = job.connection.replacement_hosts().await;
     Box::pin(report::conclude(&job, result)).await?;
     let (rows, complete) =

@@ -255,6 +255,13 @@ impl RequestError {
     pub(crate) fn is_query_timeout(&self) -> bool {
         self.code == Some(Code::QueryTimeout)
     }
+
+    /// Whether the request has violated a foreign key. All constraints share one code, so SQLite's
+    /// own message must tell the kind. rqlite sends no code.
+    pub(crate) fn violates_foreign_key(&self) -> bool {
+        matches!(self.code, Some(Code::ConstraintViolation) | None)
+            && self.failure.message.contains("FOREIGN KEY constraint failed")
+    }
 }
 
 impl From<rq_client::Error> for RequestError {
@@ -272,5 +279,24 @@ impl From<Failure> for RequestError {
 impl From<RequestError> for Failure {
     fn from(error: RequestError) -> Self {
         error.failure
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_violated_foreign_key_differs_from_other_errors() {
+        for (code, message, expected) in [
+            (Some(Code::ConstraintViolation), "FOREIGN KEY constraint failed", true),
+            (None, "FOREIGN KEY constraint failed", true),
+            (Some(Code::ConstraintViolation), "NOT NULL constraint failed: t.parent", false),
+            (Some(Code::SqlError), "no such column: FOREIGN KEY constraint failed", false),
+            (Some(Code::SqlError), "no such table: main.log", false),
+        ] {
+            let error = RequestError { failure: Failure::new(Exit::Sql, message), code };
+            assert_eq!(error.violates_foreign_key(), expected, "{message}");
+        }
     }
 }
