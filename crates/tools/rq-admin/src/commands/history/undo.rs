@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
-use rq_api::{params::Params, paths};
-use rq_client::{Client, Effect, Request, Response};
+use rq_api::{error::Code, params::Params, paths};
+use rq_client::{Client, Effect, Error, Request, Response};
 use rq_history::{
     WriteId,
     document::{Refusal, UndoOutcome, UndoReport, UndoRequest},
@@ -31,9 +31,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
 /// How long a node may take to say whether it is ready.
 const READY_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How a node before 0.8.0 rejects `fill` from a client, and from another member.
-const UNKNOWN_FILL: [&str; 2] = ["unknown field `fill`", "malformed request for the history"];
 
 const SKIPPING_WARNING: &str = "skipping rows can revert only one side of a transfer, or of any other change that belongs together";
 
@@ -171,7 +168,7 @@ async fn send(
         ..Request::post(paths::UNDO, serde_json::to_vec(request).unwrap_or_default().into())
     };
     exchange(client, request).await.map_err(|error| {
-        if has_fill && UNKNOWN_FILL.iter().any(|phrase| error.to_string().contains(phrase)) {
+        if has_fill && is_fill_unknown(&error) {
             return Failure::new(
                 Exit::Incompatible,
                 "--fill needs rq 0.8.0 or later on this node and on the leader",
@@ -188,6 +185,19 @@ async fn send(
     })
 }
 
+/// Whether a node before 0.8.0 has rejected `fill`. Such a node uses codes that other errors share,
+/// so its text, which can no longer change, must tell them apart.
+fn is_fill_unknown(error: &Error) -> bool {
+    let Error::Refused { code, message, .. } = error else { return false };
+    match code {
+        // The node that has received the request is old.
+        Some(Code::InvalidRequest) => message.contains("unknown field `fill`"),
+        // Only the leader is old, and cannot decode the forwarded request.
+        Some(Code::TransactionMisuse) => message.contains("malformed request for the history"),
+        _ => false,
+    }
+}
+
 /// Returns the plan of an undo, and changes nothing.
 pub(crate) async fn plan_undo(
     context: &Context,
@@ -198,7 +208,7 @@ pub(crate) async fn plan_undo(
     Ok(send(context, &context.without_default_timeout(client), &request).await?.report)
 }
 
-async fn exchange(client: &Client, request: Request) -> Result<Received, rq_client::Error> {
+async fn exchange(client: &Client, request: Request) -> Result<Received, Error> {
     let mut response = client.send(request).await?;
     let is_json = response
         .headers()
@@ -361,4 +371,30 @@ async fn stop(
             Failure::new(Exit::Refused, explain(context, request, report, &ways).await)
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use rq_api::error::Outcome;
+
+    use super::*;
+
+    #[test]
+    fn only_the_refusals_of_old_nodes_mean_that_fill_is_unknown() {
+        for (code, message, expected) in [
+            (Code::InvalidRequest, "unknown field `fill`, expected one of `writes`", true),
+            (Code::TransactionMisuse, "malformed request for the history", true),
+            (Code::InvalidRequest, "writes must have ids", false),
+            (Code::SqlError, "no such column: unknown field `fill`", false),
+        ] {
+            let error = Error::Refused {
+                host: "node".to_owned(),
+                status: 400,
+                code: Some(code),
+                outcome: Outcome::NotDone,
+                message: message.to_owned(),
+            };
+            assert_eq!(is_fill_unknown(&error), expected, "{message}");
+        }
+    }
 }
