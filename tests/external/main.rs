@@ -111,6 +111,9 @@ mod releases;
 /// Data written by earlier releases, and rolling upgrades from them.
 mod upgrade;
 
+/// The commands, flags, metrics and routes, compared with those of the last release.
+mod compatibility;
+
 /// Archives that Litestream reads and writes.
 mod litestream;
 
@@ -147,6 +150,7 @@ fn main() -> ExitCode {
         redirection::suites(),
         key_stores::suites(),
         alerts::suites(),
+        compatibility::suites(),
         minio::suites(),
         file_servers::suites(),
         rclone::suites(),
