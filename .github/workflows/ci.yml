@@ -23,7 +23,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The upgrade tests build earlier releases from their commits.
+          # The tests of upgrades and of compatibility need the commits of earlier releases.
           fetch-depth: 0
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3

@@ -1,7 +1,7 @@
 //! Everything that the last release offered still exists, and nothing optional has become required.
 //!
 //! Each part of the interface is read from the same files at the release's commit and in the working
-//! tree, so no program of the release is needed.
+//! tree, so no program of the release is needed. `.ci/semver` checks the API of `rq-client`.
 
 use std::{collections::BTreeSet, process::Command};
 
@@ -13,7 +13,7 @@ mod commands;
 mod metrics;
 mod openapi;
 
-/// The commit of the last release, 0.8.0.
+/// The commit of the last release, 0.8.0. `.ci/semver` reads this line too.
 const LAST_RELEASE: &str = "bdbbae12c21986773d7c2a8a87e434554743094c";
 
 /// The tests of this module.
