@@ -104,7 +104,7 @@ impl FilePlan {
             Ok(guarded.upload.commit(header.time.into())?)
         };
         match uploads.create(&name, &header, create) {
-            Err(Error::Database(_)) if !moment.reader.handle().is_open() => {
+            Err(Error::Database(_) | Error::Interrupted) if !moment.reader.handle().is_open() => {
                 return Err(Error::Database(CANCELLED.to_owned()));
             }
             created => created?,

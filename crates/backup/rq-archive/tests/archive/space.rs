@@ -154,7 +154,7 @@ fn a_failed_stream_is_reported_and_repeated() {
     // The chain continues while the next snapshot fails.
     disk.cancels.store(true, SeqCst);
     fixture.write(&service, INSERT);
-    wait(|| service.status().snapshot_error.is_some());
+    wait(|| service.status().snapshot_error.is_some_and(|error| error.contains("free disk space")));
     let (_, content) = fixture.write(&service, INSERT);
     assert_eq!((service.status().snapshots, service.status().error), (1, None));
     disk.cancels.store(false, SeqCst);
