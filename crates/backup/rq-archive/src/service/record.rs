@@ -340,13 +340,18 @@ impl Recorder {
             Err(error @ (Error::Store(_) | Error::Database(_) | Error::Interrupted)) => Some(error),
             Err(error) => return Err(error),
         };
+        // A boot, load or restore interrupts one attempt, which says nothing about the archive.
+        let is_harmless =
+            matches!(error, Some(Error::Interrupted)) && !self.shortcut_retries.has_failed();
         self.shortcut_retries.record(error.as_ref(), duration);
         if level == SNAPSHOTS {
-            self.shared.report(
-                "a snapshot for",
-                |status| &mut status.snapshot_error,
-                error.as_ref(),
-            );
+            if !is_harmless {
+                self.shared.report(
+                    "a snapshot for",
+                    |status| &mut status.snapshot_error,
+                    error.as_ref(),
+                );
+            }
             if error.is_some() {
                 self.snapshot = (0, Timestamp::MIN);
             }
@@ -412,6 +417,10 @@ impl Recorder {
             link.gap = since.filter(is_long).map(|since| Gap { since, until: draft.to.time });
             // A gap caused by a full spool was counted when it began.
             lock(&self.shared.status).gaps += u64::from(is_first && link.gap.is_some());
+            if is_snapshot {
+                // This file replaces a snapshot that has failed, so that one is not repeated.
+                lock(&self.shared.status).snapshot_error = None;
+            }
             self.tip = draft.to;
             self.note_level(level);
             link.sums = self.sums_if_due(spooled.file.bytes);

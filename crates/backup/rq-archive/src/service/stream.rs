@@ -39,6 +39,11 @@ impl RetrySchedule {
         self.failure.is_some_and(|(failed, delay)| failed.elapsed() < delay)
     }
 
+    /// Whether the last attempt has failed.
+    pub(super) fn has_failed(&self) -> bool {
+        self.failure.is_some()
+    }
+
     /// Records the outcome of an attempt that has taken `duration`.
     pub(super) fn record(&mut self, error: Option<&Error>, duration: Duration) {
         let former = self.failure.map_or(Duration::ZERO, |(_, delay)| delay);

@@ -23,6 +23,10 @@ struct SmallDisk {
     streams: AtomicUsize,
     /// Whether the next restore test is interrupted, as by a replacement of the database.
     interrupts: AtomicBool,
+    /// Whether the next higher-level file is interrupted in the same way.
+    interrupts_shortcut: AtomicBool,
+    /// The reader of the latest moment.
+    reader: Arc<Mutex<Option<PageReaderHandle>>>,
 }
 
 impl SmallDisk {
@@ -37,6 +41,8 @@ impl SmallDisk {
             cancels: AtomicBool::new(false),
             streams: AtomicUsize::new(0),
             interrupts: AtomicBool::new(true),
+            interrupts_shortcut: AtomicBool::new(false),
+            reader: Arc::default(),
         });
         let service =
             Service::start(fixture.faulty(), Arc::clone(&disk) as _, fixture.settings.clone());
@@ -72,10 +78,20 @@ impl Database for SmallDisk {
         if is_restore_test && self.interrupts.swap(false, SeqCst) {
             return Ok(Box::new(|| Err(PageReadError::Interrupted.into())));
         }
-        self.file.track(gently)
+        let (mut moments, reader) = (self.file.track(gently)?, Arc::clone(&self.reader));
+        Ok(Box::new(move || {
+            let moment = moments()?;
+            *reader.lock().unwrap() = Some(moment.reader.handle());
+            Ok(moment)
+        }))
     }
 
     fn has_space_for(&self, bytes: u64) -> bool {
+        // The thread of a higher-level file asks this just before it reads the pages.
+        let is_shortcut = std::thread::current().name() == Some("rq-arch-level");
+        if is_shortcut && self.interrupts_shortcut.swap(false, SeqCst) {
+            self.reader.lock().unwrap().as_ref().unwrap().close();
+        }
         bytes <= *self.free_bytes.lock().unwrap()
     }
 
@@ -204,4 +220,22 @@ fn an_interrupted_restore_test_is_repeated_instead_of_failing() {
     assert!(!disk.interrupts.load(SeqCst));
     let proof = service.status().proof;
     assert_eq!((proof.error, proof.time.is_some()), (None, true));
+}
+
+#[test]
+fn an_interrupted_snapshot_is_repeated_instead_of_failing() {
+    let mut fixture = Fixture::new("");
+    let never = Duration::from_hours(24 * 50_000);
+    fixture.settings.levels = rq_archive::Tiers([never, never, Duration::from_millis(100)]);
+    let (disk, service) = SmallDisk::start(&fixture, u64::MAX);
+    fixture.write(&service, "");
+    let snapshots = service.status().snapshots;
+    disk.interrupts_shortcut.store(true, SeqCst);
+    let (_, content) = fixture.write(&service, INSERT);
+    wait(|| {
+        let status = service.status();
+        assert_eq!(status.snapshot_error, None);
+        status.snapshots > snapshots && !disk.interrupts_shortcut.load(SeqCst)
+    });
+    assert_eq!(fixture.restored(At::Latest).unwrap(), content);
 }
