@@ -24,6 +24,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite("compatibility::aliases", || assert_compatible(&ALIASES)),
         suite("compatibility::dot_commands", || assert_compatible(&DOT_COMMANDS)),
         suite("compatibility::metrics", || assert_compatible(&METRICS)),
+        suite("compatibility::metrics_of_rqctl", || assert_compatible(&TOOL_METRICS)),
         suite("compatibility::openapi", || assert_compatible(&OPENAPI)),
         suite("compatibility::breaking_changes_are_detected", breaking_changes_are_detected),
     ]
@@ -57,6 +58,19 @@ const METRICS: Part = Part {
     files: &["*/observe/catalog.rs", "*/observe/collect.rs"],
     lines: "^",
     parse: metrics::parse,
+};
+
+/// The metrics of the watcher, and of the jobs that run from cron.
+const TOOL_METRICS: Part = Part {
+    files: &[
+        "*/commands/archive/watch/metrics.rs",
+        "*/commands/backup/job.rs",
+        "*/commands/batch/mod.rs",
+        "*/commands/cron.rs",
+        "*/commands/shrink/mod.rs",
+    ],
+    lines: "^",
+    parse: metrics::parse_tools,
 };
 
 const OPENAPI: Part =
@@ -159,6 +173,10 @@ const BREAKING_EDITS: &[(&Part, &str, &str, &str)] = &[
     (&METRICS, r#"Gauge "rq_ready""#, r#"Counter "rq_ready""#, "missing: rq_ready of type Gauge"),
     (&METRICS, r#"("kind", "#, r#"("type", "#, "missing: rq_impaired, label kind"),
     (&METRICS, r#"("host", "#, r#"("machine", "#, "missing: rq_mount_slow, label host"),
+    (&TOOL_METRICS, r#""size_bytes""#, r#""bytes""#, "missing: metric size_bytes (definition 1)"),
+    (&TOOL_METRICS, r#""lag_seconds""#, r#""lag""#, "missing: metric lag_seconds (definition 1)"),
+    (&TOOL_METRICS, r#""rq_batch""#, r#""rq_job""#, "missing: prefix rq_batch"),
+    (&TOOL_METRICS, r#"("destination", "#, r#"("to", "#, "missing: label destination"),
     (&OPENAPI, r#""/db/execute""#, r#""/db/write""#, "missing: POST /db/execute"),
     (&OPENAPI, r#""post":"#, r#""put":"#, "missing: POST /db/execute"),
     (&OPENAPI, r#"Id": "execute""#, r#"Id": "write""#, r#"missing: POST /db/execute, operation ID "execute""#),

@@ -40,6 +40,31 @@ pub(super) fn parse(code: &str) -> Interface {
     interface
 }
 
+/// Reads the metrics of `rqctl`. Each is a pair like `("size_bytes", "Size of …")`, and its command
+/// adds a prefix and a label.
+pub(super) fn parse_tools(code: &str) -> Interface {
+    let mut interface = Interface::default();
+    // Without white space, the layout of the code does not matter.
+    let code: String = code.split_whitespace().collect();
+    let mut metrics = Vec::new();
+    for pair in code.split("(\"").skip(1) {
+        let name = identifiers(pair).next().unwrap();
+        let Some(help) = pair[name.len()..].strip_prefix("\",\"") else { continue };
+        if help.starts_with(|first: char| first.is_ascii_uppercase() || first.is_ascii_digit()) {
+            // Several commands may define the same metric.
+            metrics.push(name);
+            let count = metrics.iter().filter(|other| **other == name).count();
+            interface.offer(&format!("metric {name} (definition {count})"));
+        }
+    }
+    for job in code.split("metric_prefix:\"rq_").skip(1) {
+        let (_, label) = job.split_once("label:(\"").unwrap();
+        interface.offer(&format!("prefix rq_{}", identifiers(job).next().unwrap()));
+        interface.offer(&format!("label {}", identifiers(label).next().unwrap()));
+    }
+    interface
+}
+
 /// Returns the names in pairs like `("state", state)`.
 fn label_names(code: &str) -> Vec<&str> {
     let mut names = Vec::new();
