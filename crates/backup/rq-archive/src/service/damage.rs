@@ -69,11 +69,16 @@ pub(super) fn doubt_pages(shared: &ServiceState, pages: impl Iterator<Item = u32
     }
 }
 
-/// Replaces the checksums of damaged pages in `live` with those in `archived`, where the archive
-/// has the content from before the damage.
-pub(super) fn keep_archived_pages(shared: &ServiceState, archived: &Sums, live: &mut Arc<Sums>) {
-    let Some(writer) = shared.database.writer() else { return };
-    for ChangedPage { number, before, after } in writer.changed_pages() {
+/// The pages that the node reports as damaged now.
+pub(super) fn reported_pages(shared: &ServiceState) -> Vec<ChangedPage> {
+    let Some(writer) = shared.database.writer() else { return Vec::new() };
+    writer.changed_pages()
+}
+
+/// Replaces the checksums of the `damaged` pages in `live` with those in `archived`, where the
+/// archive has the content from before the damage.
+pub(super) fn keep_archived_pages(damaged: &[ChangedPage], archived: &Sums, live: &mut Arc<Sums>) {
+    for &ChangedPage { number, before, after } in damaged {
         if archived.get(number) == Some(before) && live.get(number) == Some(after) {
             Arc::make_mut(live).pages[number as usize - 1] = before;
         }

@@ -16,7 +16,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use rq_sqlite::{PageSet, Sums};
+use rq_sqlite::{ChangedPage, PageSet, Sums};
 use rq_sync::lock;
 use serde::{Deserialize, Serialize};
 
@@ -226,6 +226,9 @@ fn publish(shared: &ServiceState, proof: Proof) {
 struct LiveDatabase {
     sums: Arc<Sums>,
     unchanged: PageSet,
+    /// The pages that were reported as damaged when `sums` was taken. A repair during the test ends
+    /// that report, but leaves their damaged checksums in `sums`.
+    damaged: Vec<ChangedPage>,
 }
 
 fn test_newest_point(shared: &ServiceState, proof: &mut Proof) -> Result<(), Error> {
@@ -233,12 +236,13 @@ fn test_newest_point(shared: &ServiceState, proof: &mut Proof) -> Result<(), Err
     moments()?;
     let time = Timestamp::now();
     let mut catalog = catch_up(shared)?;
+    let damaged = damage::reported_pages(shared);
     let mut moment = moments()?;
     let (free, sums) = (moment.free_pages()?, Arc::clone(&moment.sums));
     let unchanged =
         (1..=sums.page_count()).filter(|page| !free.contains(*page) && !moment.was_written(*page));
     let unchanged = unchanged.filter(|_| moment.is_comparable).collect();
-    let mut live = LiveDatabase { sums, unchanged };
+    let mut live = LiveDatabase { sums, unchanged, damaged };
     drop((moment, moments));
 
     catalog.remember(&proof.damaged);
@@ -301,9 +305,10 @@ impl LiveDatabase {
         point: Point,
         archived: &Sums,
     ) -> Result<(), Error> {
+        damage::keep_archived_pages(&self.damaged, archived, &mut self.sums);
         if self.differing(archived).next().is_some() {
             damage::doubt_pages(shared, self.differing(archived));
-            damage::keep_archived_pages(shared, archived, &mut self.sums);
+            damage::keep_archived_pages(&damage::reported_pages(shared), archived, &mut self.sums);
         }
         match self.differing(archived).next() {
             Some(page) => {

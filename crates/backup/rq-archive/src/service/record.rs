@@ -323,7 +323,8 @@ impl Recorder {
         {
             damage::compare_with_newest_point(writer, (&self.tip, index), moment)?;
         }
-        damage::keep_archived_pages(&self.shared, &self.tip.sums, &mut moment.sums);
+        let damaged = damage::reported_pages(&self.shared);
+        damage::keep_archived_pages(&damaged, &self.tip.sums, &mut moment.sums);
         Ok(())
     }
 

@@ -27,6 +27,13 @@ struct SmallDisk {
     interrupts_shortcut: AtomicBool,
     /// The reader of the latest moment.
     reader: Arc<Mutex<Option<PageReaderHandle>>>,
+    /// Whether a restore test reads a damaged page, which is repaired before the point is restored.
+    has_damage: AtomicBool,
+    reported_pages: Arc<Mutex<Vec<ChangedPage>>>,
+}
+
+fn is_restore_test() -> bool {
+    std::thread::current().name() == Some("rq-arch-proof")
 }
 
 impl SmallDisk {
@@ -43,6 +50,8 @@ impl SmallDisk {
             interrupts: AtomicBool::new(true),
             interrupts_shortcut: AtomicBool::new(false),
             reader: Arc::default(),
+            has_damage: AtomicBool::new(false),
+            reported_pages: Arc::default(),
         });
         let service =
             Service::start(fixture.faulty(), Arc::clone(&disk) as _, fixture.settings.clone());
@@ -74,14 +83,21 @@ impl Database for SmallDisk {
     fn advance(&self) {}
 
     fn track(&self, gently: bool) -> Result<Moments, Error> {
-        let is_restore_test = std::thread::current().name() == Some("rq-arch-proof");
-        if is_restore_test && self.interrupts.swap(false, SeqCst) {
+        if is_restore_test() && self.interrupts.swap(false, SeqCst) {
             return Ok(Box::new(|| Err(PageReadError::Interrupted.into())));
         }
         let (mut moments, reader) = (self.file.track(gently)?, Arc::clone(&self.reader));
+        let reads_damage = is_restore_test() && self.has_damage.load(SeqCst);
+        let reported_pages = Arc::clone(&self.reported_pages);
         Ok(Box::new(move || {
-            let moment = moments()?;
+            let mut moment = moments()?;
             *reader.lock().unwrap() = Some(moment.reader.handle());
+            if reads_damage {
+                let before = moment.sums.pages[1];
+                let after = before ^ 1;
+                Arc::make_mut(&mut moment.sums).pages[1] = after;
+                *reported_pages.lock().unwrap() = vec![ChangedPage { number: 2, before, after }];
+            }
             Ok(moment)
         }))
     }
@@ -91,6 +107,10 @@ impl Database for SmallDisk {
         let is_shortcut = std::thread::current().name() == Some("rq-arch-level");
         if is_shortcut && self.interrupts_shortcut.swap(false, SeqCst) {
             self.reader.lock().unwrap().as_ref().unwrap().close();
+        }
+        // A restore test asks after it has read the database, and before it restores the point.
+        if is_restore_test() {
+            self.reported_pages.lock().unwrap().clear();
         }
         bytes <= *self.free_bytes.lock().unwrap()
     }
@@ -114,7 +134,7 @@ impl Database for SmallDisk {
 
 impl DatabaseWriter for SmallDisk {
     fn changed_pages(&self) -> Vec<ChangedPage> {
-        Vec::new()
+        self.reported_pages.lock().unwrap().clone()
     }
 
     fn report_changed_pages(&self, pages: &[ChangedPage]) {
@@ -238,4 +258,14 @@ fn an_interrupted_snapshot_is_repeated_instead_of_failing() {
         status.snapshots > snapshots && !disk.interrupts_shortcut.load(SeqCst)
     });
     assert_eq!(fixture.restored(At::Latest).unwrap(), content);
+}
+
+#[test]
+fn a_repair_during_a_restore_test_does_not_fail_it() {
+    let mut fixture = Fixture::new("");
+    fixture.settings.proof_interval = Some(Duration::from_hours(6));
+    let (disk, service) = SmallDisk::start(&fixture, u64::MAX);
+    disk.has_damage.store(true, SeqCst);
+    wait(|| service.status().proof.ended.is_some());
+    assert_eq!(service.status().proof.error, None);
 }
