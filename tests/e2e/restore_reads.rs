@@ -32,7 +32,9 @@ fn bytes_read(desk: &Desk, node: &mut Node, command: &str) -> u64 {
 
 #[test]
 fn a_boot_reads_the_file_twice_and_a_table_restore_skips_the_other_tables() {
-    let (mut desk, mut node) = (Desk::new(), Node::builder().flags(["-node-id", "1"]).start());
+    // The node's first periodic check would read the whole database too.
+    let flags = ["-node-id", "1", "-check-interval", "0"];
+    let (mut desk, mut node) = (Desk::new(), Node::builder().flags(flags).start());
     desk.connect(&node);
     let size = write_source(&desk);
     let bytes = bytes_read(&desk, &mut node, "rqctl boot source.db");
