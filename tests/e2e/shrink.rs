@@ -161,8 +161,11 @@ fn steps_leave_no_trace_in_the_history_or_the_change_stream_and_are_archived() {
          sqlite3 restored.db \"PRAGMA integrity_check; {DIGEST}\""
     );
     let expected = format!("ok\n{}", rows.as_str().unwrap());
-    wait_until("the archive has the last write", || desk.run(&restored).1.ends_with(&expected));
-    assert!(fs::metadata(desk.path("restored.db")).unwrap().len() < 2_000_000);
+    // A point from before the deletion has the same rows, in a large file.
+    wait_until("the archive has the last write and the small file", || {
+        desk.run(&restored).1.ends_with(&expected)
+            && fs::metadata(desk.path("restored.db")).unwrap().len() < 2_000_000
+    });
 }
 
 #[test]
