@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_archive::{Archive, Error, FileOrigin, Supersession, WatchOptions};
+use rq_archive::{Archive, FileOrigin, Supersession, WatchOptions};
 use rq_sqlite::FileUsage;
 use rq_terminal::{
     failure::{Exit, Failure},
