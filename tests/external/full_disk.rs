@@ -502,6 +502,10 @@ fn slow_backup() {
     disk.fill(30 << 20);
     let mut client = node.connect();
     client.send(&rq_tests::Request::get("/db/backup")).unwrap();
+    // The node first reads the database for its checksum. A cancellation then is an error response.
+    rq_tests::wait_until("the response begins", || {
+        node.get("/debug/vars").json()["store"]["num_backups"] == 1
+    });
     let start = Instant::now();
     while !node.log().contains("a backup was cancelled") {
         assert!(start.elapsed() < TIMEOUT, "the backup is not cancelled:\n{}", node.log());
