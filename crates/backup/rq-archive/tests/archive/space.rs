@@ -33,7 +33,7 @@ struct SmallDisk {
 }
 
 fn is_restore_test() -> bool {
-    std::thread::current().name() == Some("rq-arch-proof")
+    thread::current().name() == Some("rq-arch-proof")
 }
 
 impl SmallDisk {
@@ -104,7 +104,7 @@ impl Database for SmallDisk {
 
     fn has_space_for(&self, bytes: u64) -> bool {
         // The thread of a higher-level file asks this just before it reads the pages.
-        let is_shortcut = std::thread::current().name() == Some("rq-arch-level");
+        let is_shortcut = thread::current().name() == Some("rq-arch-level");
         if is_shortcut && self.interrupts_shortcut.swap(false, SeqCst) {
             self.reader.lock().unwrap().as_ref().unwrap().close();
         }
