@@ -175,6 +175,7 @@ impl WaitIndicator {
         let pause = shown.has_bar().then(Pause::begin);
         let bar = if shown.has_bar() { ProgressBar::new_spinner() } else { ProgressBar::hidden() };
         bar.set_style(style("{spinner} {msg}, after {elapsed}"));
+        bar.set_message("waiting");
         bar.enable_steady_tick(TICK);
         Self { bar, shown, last: String::new(), _pause: pause }
     }
