@@ -233,6 +233,19 @@ fn a_table_that_is_damaged_while_the_node_is_stopped_is_restored_from_the_archiv
 }
 
 #[test]
+fn damage_stays_out_of_the_archive_if_the_last_write_before_the_stop_changed_nothing() {
+    let mut scene = Scene::new("-archive ARCHIVE -check-interval 0");
+    // This write is in the log, but creates no restore point.
+    scene.node.execute(r#"["DELETE FROM log WHERE 0"]"#);
+    scene.node.stop();
+    scene.destroy_page(false);
+    scene.node.restart();
+    scene.write_archived();
+    assert!(scene.is_damaged(), "{}", scene.node.log());
+    scene.assert_archive_is_intact(2);
+}
+
+#[test]
 fn a_backup_meets_the_damage_and_the_readable_rows_are_saved() {
     let mut scene = Scene::new("-check-interval 0");
     scene.destroy_page(false);

@@ -38,6 +38,11 @@ pub struct Head {
     pub(crate) inherited: u64,
     /// The txid of the newest point when the head was written.
     pub txid: u64,
+    /// For a single node: the txid of the last entry after that point, if none of those entries has
+    /// changed a page. Such entries create no point. With this txid, a node that starts again knows
+    /// that its file must equal the point, and so can recognize damage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) unchanged_until: Option<u64>,
     /// The last files of the chain, so that followers need not list the archive.
     pub(crate) recent: Vec<File>,
     /// Whether the writer is busy, and adds files without rewriting the head for each.
@@ -113,6 +118,7 @@ impl Head {
             base: 0,
             inherited: txid,
             txid,
+            unchanged_until: None,
             recent: Vec::new(),
             continues: false,
             sums_from: None,
@@ -146,6 +152,13 @@ impl Head {
     /// The index of a point in the log of the cluster that owns the archive, if it has one there.
     pub(crate) fn index_of(&self, txid: u64) -> Option<u64> {
         txid.checked_sub(self.base).filter(|_| self.term.is_some() && txid > self.line_after)
+    }
+
+    /// The last log entry after which the database is known to equal the newest point.
+    pub(crate) fn last_unchanged_index(&self) -> Option<u64> {
+        // A point of an earlier timeline has no position in this cluster's log.
+        self.index_of(self.txid)?;
+        self.index_of(self.unchanged_until.unwrap_or(self.txid))
     }
 }
 

@@ -113,6 +113,9 @@ pub(super) fn claim(
         head.format = FORMAT_ENCRYPTED;
     }
     (head.owner, head.term) = (owner, leadership.term);
+    if head.txid != tip.txid {
+        head.unchanged_until = None;
+    }
     (head.released, head.txid, head.recent, head.continues) = (false, tip.txid, Vec::new(), false);
     let version = archive.swap(HEAD, Some(&version), &head)?;
     let snapshot = catalog.snapshot().map(|file| (file.max, file.stored)).unwrap_or_default();

@@ -170,8 +170,9 @@ struct ServiceState {
     /// The head names another writer.
     is_taken: AtomicBool,
     is_stopped: AtomicBool,
-    /// The stored head says that files may follow it.
-    head_continues: AtomicBool,
+    /// The stored head must be rewritten before a shutdown: it says that files may follow it, or
+    /// lacks the latest `unchanged_until`.
+    is_head_outdated: AtomicBool,
     /// The process is about to exit, so the head is rewritten after every file.
     is_closing: AtomicBool,
     /// The number of higher-level files being written or uploaded.
@@ -225,7 +226,7 @@ impl Service {
         self.shared.is_closing.store(true, Ordering::Relaxed);
         self.shared
             .changed
-            .wait_until(timeout, || !self.shared.head_continues.load(Ordering::Relaxed));
+            .wait_until(timeout, || !self.shared.is_head_outdated.load(Ordering::Relaxed));
     }
 
     /// Tells the threads to exit. Does not wait for them, because an upload can safely be interrupted.
@@ -248,7 +249,7 @@ impl ServiceState {
             encrypted: !archive.recipients.is_empty(),
             ..Status::default()
         });
-        let (needs_snapshot, is_taken, is_stopped, head_continues, is_closing, shortcuts) =
+        let (needs_snapshot, is_taken, is_stopped, is_head_outdated, is_closing, shortcuts) =
             Default::default();
         let started = Timestamp::now();
         Arc::new(Self {
@@ -261,7 +262,7 @@ impl ServiceState {
             doubted_pages: Mutex::default(),
             is_taken,
             is_stopped,
-            head_continues,
+            is_head_outdated,
             is_closing,
             shortcuts,
             changed: Signal::default(),

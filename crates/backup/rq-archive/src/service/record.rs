@@ -319,7 +319,7 @@ impl Recorder {
         let Some(writer) = self.shared.database.writer() else { return Ok(()) };
         damage::examine_doubted_pages(&self.shared, writer, moment)?;
         if self.index.is_none()
-            && let Some(index) = self.head.index_of(self.tip.txid)
+            && let Some(index) = self.head.last_unchanged_index()
         {
             damage::compare_with_newest_point(writer, (&self.tip, index), moment)?;
         }

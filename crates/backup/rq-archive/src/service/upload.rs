@@ -154,7 +154,7 @@ impl Uploads {
     /// Ends the claim: failed uploads are no longer retried.
     pub(super) fn abandon(&self) {
         self.is_abandoned.store(true, Ordering::Relaxed);
-        self.shared.head_continues.store(false, Ordering::Relaxed);
+        self.shared.is_head_outdated.store(false, Ordering::Relaxed);
         self.shared.changed.notify();
         let mut status = lock(&self.shared.status);
         (status.writing, status.waiting_bytes) = (false, 0);
@@ -163,7 +163,8 @@ impl Uploads {
     /// Stores the links of the chain until the recorder has ended.
     pub(super) fn run(&self, mut chain: Chain) -> Result<(), Error> {
         loop {
-            let timeout = if chain.state.head.continues { POLL_INTERVAL } else { Duration::MAX };
+            let is_outdated = self.shared.is_head_outdated.load(Ordering::Relaxed);
+            let timeout = if is_outdated { POLL_INTERVAL } else { Duration::MAX };
             chain.next = match chain.links.recv_timeout(timeout) {
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
                 received => received.ok(),
@@ -181,7 +182,7 @@ impl Uploads {
         }
         self.store_links(chain)?;
         let Chain { state, batch, index, reported, .. } = chain;
-        self.update_head(state, batch.updates_head)?;
+        self.update_head(state, batch.updates_head, *index)?;
         if let Some(time) = batch.time.take() {
             self.stored.store(state.head.txid, Ordering::Relaxed);
             self.waiting.fetch_sub(std::mem::take(&mut batch.bytes), Ordering::Relaxed);
@@ -251,7 +252,7 @@ impl Uploads {
             head.recipients = self.shared.archive.recipient_names();
         }
         head.author = self.shared.author().or(head.author);
-        head.txid = file.max;
+        (head.txid, head.unchanged_until) = (file.max, None);
         head.recent.push(file);
         head.recent.drain(..head.recent.len().saturating_sub(RECENT_FILES));
         state.uploaded = [state.uploaded[1], Some(Instant::now())];
@@ -270,17 +271,38 @@ impl Uploads {
                 || state.written.elapsed() >= longest)
     }
 
-    /// Rewrites the head if that is due, or is `needed` and there are new files.
-    fn update_head(&self, state: &mut HeadState, is_needed: bool) -> Result<(), Error> {
+    /// The value of `Head::unchanged_until`, once the entries up to `index` are uploaded.
+    fn unchanged_until(&self, head: &Head, index: Option<u64>) -> Option<u64> {
+        let Some(index) = index else { return head.unchanged_until };
+        let is_single_node = head.term.is_some() && self.shared.database.is_alone();
+        let txid = head.base + index;
+        (is_single_node && txid > head.txid).then_some(txid)
+    }
+
+    /// Rewrites the head if that is due, or is `needed` and there are new files. `index` is the last
+    /// entry that is uploaded.
+    fn update_head(
+        &self,
+        state: &mut HeadState,
+        is_needed: bool,
+        index: Option<u64>,
+    ) -> Result<(), Error> {
         let longest = self.shared.settings.interval.saturating_mul(HEAD_INTERVALS);
         let is_closing = self.shared.is_closing.load(Ordering::Relaxed);
         let is_overdue = self.is_overdue(state);
         let is_needed = is_needed || !state.head.continues || state.files == FILES_AT_ONCE;
         let has_application = self.shared.database.has_application();
         let has_changed = has_application != state.head.has_application;
-        if !(is_overdue || has_changed || is_needed && state.files > 0) {
+        let unchanged_until = self.unchanged_until(&state.head, index);
+        // Entries that change no page are common, so they cause a request only at a shutdown.
+        let lacks_entries = unchanged_until > state.head.unchanged_until;
+        let is_due = is_overdue || has_changed || (lacks_entries && is_closing);
+        if !(is_due || is_needed && state.files > 0) {
+            let is_outdated = state.head.continues || lacks_entries;
+            self.shared.is_head_outdated.store(is_outdated, Ordering::Relaxed);
             return Ok(());
         }
+        state.head.unchanged_until = unchanged_until;
         state.head.has_application = has_application;
         state.head.continues = !is_closing
             && state.uploaded[0].is_some_and(|before_last| before_last.elapsed() < longest / 2);
@@ -294,7 +316,7 @@ impl Uploads {
         state.is_unwritten = false;
         (state.written, state.files, state.is_confirmed) = (Instant::now(), 0, true);
         self.in_head.store(state.head.txid, Ordering::Relaxed);
-        self.shared.head_continues.store(state.head.continues, Ordering::Relaxed);
+        self.shared.is_head_outdated.store(state.head.continues, Ordering::Relaxed);
         self.shared.changed.notify();
         Ok(())
     }

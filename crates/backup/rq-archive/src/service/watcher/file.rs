@@ -259,7 +259,7 @@ impl WatchedFile {
             && !has_shortcut
             && schedule.final_index.is_some_and(|index| self.plain.is_archived(index))
             && writing.iter().all(|kind| task(*kind).requested.is_none())
-            && !self.shared.head_continues.load(Relaxed);
+            && !self.shared.is_head_outdated.load(Relaxed);
         let progress = match failure {
             Some(TaskFailure {
                 progress: progress @ (FileProgress::Refused | FileProgress::Displaced),
