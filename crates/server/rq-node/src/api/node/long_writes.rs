@@ -21,7 +21,7 @@ impl Node {
     }
 
     /// Cancels the entry that this node is applying, on all nodes. Its requests fail with
-    /// [`Error::Cancelled`](crate::Error::Cancelled). Dropping the future does not stop the cancel.
+    /// [`Error::Cancelled`]. Dropping the future does not stop the cancel.
     ///
     /// # Errors
     /// See [`CancelError`].
