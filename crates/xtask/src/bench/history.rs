@@ -141,6 +141,7 @@ fn measure_searches(
     rows: u32,
     samples: &mut Samples,
 ) -> Result<(), Failure> {
+    output::note(&format!("sending {} small writes for the searches", 10 * rows));
     let node = bench.node("searches");
     fill(&node, rows)?;
     let mut writes = 0.0;
