@@ -82,6 +82,12 @@ impl Image {
         self
     }
 
+    /// The index of the last applied entry, as page 1 records it.
+    pub fn applied_index(&self) -> u64 {
+        let bytes = self.pages[0][80..].first_chunk().expect("page 1 has a header");
+        u64::from_be_bytes(*bytes)
+    }
+
     /// The number of pages.
     pub fn pages(&self) -> usize {
         self.pages.len()

@@ -482,12 +482,8 @@ impl Cluster {
     /// Waits until all members have applied the same entries, kills them, and asserts that their database images are
     /// equal. The members can be restarted afterwards.
     pub fn assert_equal_images(&mut self) {
-        let index = self.wait_settled();
         let running: Vec<_> = (0..self.size()).filter(|member| self.is_running(*member)).collect();
-        // Pause all members first, so that none appends an entry while the others are being killed.
-        for member in &running {
-            self.pause(*member);
-        }
+        let index = self.pause_settled(&running);
         let mut images = Vec::new();
         for member in running {
             self.kill(member);
@@ -503,10 +499,39 @@ impl Cluster {
             let different = expected.differing_pages(image);
             assert!(
                 different.is_empty(),
-                "at index {index} {} and {} differ in pages {different:?}",
+                "at index {index} {} and {} differ in pages {different:?}; their files are at {} and {}",
                 Self::id(*first),
                 Self::id(*member),
+                expected.applied_index(),
+                image.applied_index(),
             );
+        }
+    }
+
+    /// Pauses the members after the same entry, so that none appends another while the others are
+    /// being killed. Returns the index at which they had settled.
+    fn pause_settled(&mut self, members: &[usize]) -> u64 {
+        let mut attempts = 0;
+        loop {
+            let index = self.wait_settled();
+            for member in members {
+                self.pause(*member);
+            }
+            // The leader appends entries of its own, such as consistency checks. Only some members
+            // may have applied one that came just before the pause.
+            let applied = |member: usize| {
+                let image = Image::read(&self.directory(member).join("db.sqlite")).ok()?;
+                Some(image.applied_index())
+            };
+            let are_equal = members.windows(2).all(|pair| applied(pair[0]) == applied(pair[1]));
+            attempts += 1;
+            // A difference that lasts is real, and the comparison of the images reports it.
+            if are_equal || attempts == 5 {
+                return index;
+            }
+            for member in members {
+                self.resume(*member);
+            }
         }
     }
 
