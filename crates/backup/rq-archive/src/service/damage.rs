@@ -22,7 +22,7 @@ use super::{CATCH_UP_TIMEOUT, DatabaseWriter, ServiceState, claim::NewestPoint};
 use crate::{At, Error, view::PointView};
 
 /// Reports the pages that differ between the newest point and `moment`, although no entry after
-/// `index`, the last one in that point, has written them.
+/// `index` has written them. At `index`, the database was equal to that point.
 pub(super) fn compare_with_newest_point(
     writer: &dyn DatabaseWriter,
     (newest, index): (&NewestPoint, u64),
