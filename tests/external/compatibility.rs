@@ -14,7 +14,7 @@ mod metrics;
 mod openapi;
 
 /// The commit of the last release, 0.8.0. `.ci/semver` reads this line too.
-const LAST_RELEASE: &str = "bdbbae12c21986773d7c2a8a87e434554743094c";
+const LAST_RELEASE: &str = "92b43c0d13b99d55025f7ae071376084d0641bd1";
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {

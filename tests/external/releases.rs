@@ -90,6 +90,13 @@ pub(crate) const FORMAT_9: Release = Release {
     tables: 6,
 };
 
+pub(crate) const FORMAT_10: Release = Release {
+    format: 10,
+    commit: "92b43c0d13b99d55025f7ae071376084d0641bd1",
+    port: 4901,
+    tables: 6,
+};
+
 impl Release {
     /// Extracts the stored data into a temporary directory.
     pub(crate) fn data(&self) -> TempDir {

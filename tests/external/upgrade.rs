@@ -21,8 +21,8 @@ use rq_tests::{
 use serde_json::Value;
 
 use self::downgrades::{
-    a_compatible_cluster_is_downgraded, a_compatible_node_is_downgraded,
-    a_compatible_node_stops_after_a_missed_switch,
+    a_cluster_is_downgraded_without_the_flag, a_compatible_cluster_is_downgraded,
+    a_compatible_node_is_downgraded, a_compatible_node_stops_after_a_missed_switch,
 };
 use crate::{
     Suite,
@@ -30,7 +30,7 @@ use crate::{
     isolation::{in_new_network, isolated},
     releases::{
         FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9,
-        Release,
+        FORMAT_10, Release,
     },
 };
 
@@ -72,6 +72,7 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!("format_7", FORMAT_7, rolling_upgrade_under_load, need_rqd),
     ]);
     suites.extend(suites_with_downgrades());
+    suites.extend(suites_with_todays_rules());
     suites
 }
 
@@ -113,6 +114,26 @@ fn suites_with_downgrades() -> Vec<Suite> {
         suite!("format_9", FORMAT_9, mixed_versions_interoperate, need_rqd_9),
         suite!("format_9", FORMAT_9, one_command_upgrades_the_cluster, need_rqd_9),
         suite!("format_9", FORMAT_9, rolling_upgrade_under_load, need_rqd_9),
+    ]
+}
+
+fn suites_with_todays_rules() -> Vec<Suite> {
+    let need_rqd = || need_tools().and_then(|()| FORMAT_10.rqd().map(drop));
+    vec![
+        suite!("format_10", FORMAT_10, a_single_node_opens, need_tools),
+        suite!("format_10", FORMAT_10, a_stopped_cluster_opens, need_tools),
+        suite!("format_10", FORMAT_10, backups_and_archives_restore, need_tools),
+        suite!("format_10", FORMAT_10, the_change_stream_continues, need_tools),
+        suite!("format_10", FORMAT_10, recorded_writes_are_undone, need_tools),
+        suite!("format_10", FORMAT_10, recorded_migrations_are_undone, need_tools),
+        suite!("format_10", FORMAT_10, stored_maintenance_continues, need_tools),
+        suite!("format_10", FORMAT_10, a_stored_shrink_continues, need_tools),
+        suite!("format_10", FORMAT_10, watched_databases_restore, need_tools),
+        suite!("format_10", FORMAT_10, a_cluster_is_downgraded_without_the_flag, need_rqd),
+        suite!("format_10", FORMAT_10, a_compatible_cluster_is_downgraded, need_rqd),
+        suite!("format_10", FORMAT_10, mixed_versions_interoperate, need_rqd),
+        suite!("format_10", FORMAT_10, one_command_upgrades_the_cluster, need_rqd),
+        suite!("format_10", FORMAT_10, rolling_upgrade_under_load, need_rqd),
     ]
 }
 
@@ -393,6 +414,38 @@ fn stored_maintenance_continues(release: &Release) {
     let altered = expected["altered"].as_str().unwrap();
     run(&format!("rqctl undo {altered} --yes --host {}", node.http_addr()));
     assert_results(node, "then");
+    cluster.assert_equal_images();
+}
+
+/// The log has a restored table, a finished shrink, and one that was stopped.
+fn a_stored_shrink_continues(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("shrunk");
+    let mut cluster =
+        start_with_flags(release.port + 70, &data, binaries::rqd(), &["-history-keep=36500d"]);
+    cluster.wait_settled();
+    let node = cluster.node(cluster.wait_leader());
+    let expected: Value =
+        serde_json::from_slice(&fs::read(data.join("expected.json")).unwrap()).unwrap();
+    let assert_results = |node: &Node| {
+        for (sql, rows) in expected["now"].as_object().unwrap() {
+            assert_eq!(&Value::Array(node.rows(sql)), rows, "{sql}");
+        }
+    };
+    let rqctl = |arguments: &[&str]| {
+        let mut command = Command::new(binaries::rqctl());
+        tool(command.args(["--yes", "--host", node.http_addr()]).args(arguments)).unwrap();
+    };
+    assert_results(node);
+    assert_results(&restore(&data.join("archive")));
+
+    assert_ne!(node.value("PRAGMA freelist_count"), 0);
+    rqctl(&["shrink"]);
+    assert_eq!(node.value("PRAGMA freelist_count"), 0);
+    assert_results(node);
+
+    rqctl(&["undo", expected["mistake"].as_str().unwrap()]);
+    assert_eq!(Value::Array(node.rows("SELECT * FROM prices")), expected["prices"]);
     cluster.assert_equal_images();
 }
 

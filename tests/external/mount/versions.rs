@@ -5,7 +5,9 @@ use std::fs;
 use rq_tests::{Mount, Node, binaries, cluster::Cluster, wait_until};
 
 use super::{connect, hosts, need_fuse, number, rqctl, shell};
-use crate::releases::{FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, Release};
+use crate::releases::{
+    FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, Release,
+};
 
 pub(super) fn need() -> Result<(), String> {
     need_fuse()?;
@@ -14,7 +16,7 @@ pub(super) fn need() -> Result<(), String> {
 }
 
 pub(super) fn the_stored_cache_catches_up() {
-    [FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9]
+    [FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10]
         .iter()
         .for_each(assert_cache_catches_up);
 }

@@ -18,6 +18,7 @@ fn name_of(release: &Release) -> &'static str {
     match release.format {
         8 => "0.7",
         9 => "0.8",
+        10 => "0.9",
         format => panic!("-stay-compatible does not take the release of format {format}"),
     }
 }
@@ -65,7 +66,7 @@ fn try_new_version(release: &Release, node: &Node, directory: &Path, ids: &str) 
     node.execute(r#"["CREATE TABLE trial (x)", "INSERT INTO trial VALUES (1)"]"#);
     // Without the flag, the members would announce the new rules within this time.
     thread::sleep(Duration::from_secs(7));
-    assert!(!has_switched(node, directory));
+    assert_eq!(has_switched(node, directory), release.format >= 10);
     // The features of 0.8 are held back only for 0.7.
     assert_eq!(alters_columns(node), release.format >= 9);
     if release.format >= 9 {
@@ -156,5 +157,25 @@ pub(super) fn a_compatible_cluster_is_downgraded(release: &Release) {
         assert_eq!(cluster.node(member).value("SELECT sum(x) FROM trial"), 7);
     }
     assert_archive_continues(release, cluster.node(cluster.wait_leader()), &data);
+    cluster.assert_equal_images();
+}
+
+/// A release with today's apply rules and formats needs no `-stay-compatible`.
+pub(super) fn a_cluster_is_downgraded_without_the_flag(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("three");
+    let mut cluster = start_with_flags(release.port + 10, &data, binaries::rqd(), &[]);
+    cluster.node(0).execute(r#"["CREATE TABLE trial (x)"]"#);
+
+    // Each member returns to the old release, and then to this one again.
+    let mut rows = 0;
+    for program in [release.rqd().unwrap().as_path(), binaries::rqd()] {
+        for member in 0..3 {
+            restart(&mut cluster, member, program, &[]);
+            cluster.node(member).execute(r#"["INSERT INTO trial VALUES (1)"]"#);
+            rows += 1;
+            assert_eq!(cluster.node(member).value("SELECT count(*) FROM trial"), rows);
+        }
+    }
     cluster.assert_equal_images();
 }
