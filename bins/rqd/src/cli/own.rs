@@ -52,9 +52,9 @@ pub struct OwnFlags {
     /// from the majority repairs itself. Must be the same on all nodes. 0 disables the checks
     #[arg(long, value_name = "duration", default_value = "10s")]
     pub check_interval: GoDuration,
-    /// Earlier release, 0.7 or 0.8, to which a downgrade must remain possible. The cluster then uses
-    /// no feature or format that this release cannot read. Set it on all nodes from their first
-    /// start with the new version
+    /// Earlier release, 0.7, 0.8 or 0.9, to which a downgrade must remain possible. The cluster
+    /// then uses no feature or format that this release cannot read. Set it on all nodes from their
+    /// first start with the new version
     #[arg(long, value_name = "string", default_value = "")]
     pub stay_compatible: String,
     /// Directory or URL (s3://, gs://, az://, sftp://, webdavs://) to which the leader archives every change, for point-in-time

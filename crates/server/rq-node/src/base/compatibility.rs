@@ -7,7 +7,7 @@
 //! | release | held back besides the apply rules |
 //! |---|---|
 //! | 0.7 | cancelled writes, which it would take for entries that have failed on every node |
-//! | 0.8 | nothing |
+//! | 0.8, 0.9 | nothing |
 //!
 //! The files and the archive have the formats of 0.7, apart from fields that older releases ignore.
 
@@ -23,9 +23,10 @@ pub struct CompatibleRelease {
     pub(crate) knows_cancels: bool,
 }
 
-const RELEASES: [CompatibleRelease; 2] = [
+const RELEASES: [CompatibleRelease; 3] = [
     CompatibleRelease { name: "0.7", rules: rq_sqlite::RULES_8, knows_cancels: false },
     CompatibleRelease { name: "0.8", rules: rq_sqlite::RULES_9, knows_cancels: true },
+    CompatibleRelease { name: "0.9", rules: rq_sqlite::RULES_10, knows_cancels: true },
 ];
 
 impl CompatibleRelease {
@@ -51,8 +52,8 @@ impl FromStr for CompatibleRelease {
     fn from_str(text: &str) -> Result<Self, String> {
         let name = text.strip_suffix(".0").unwrap_or(text);
         RELEASES.into_iter().find(|release| release.name == name).ok_or_else(|| {
-            let names = RELEASES.map(|release| release.name).join(" or ");
-            format!("this version can stay compatible only with {names}")
+            let names = RELEASES.map(|release| release.name).join(", ");
+            format!("this version can stay compatible only with one of {names}")
         })
     }
 }
@@ -69,12 +70,12 @@ mod tests {
 
     #[test]
     fn only_the_supported_releases_are_accepted() {
-        for (text, rules) in [("0.7", 8), ("0.7.0", 8), ("0.8", 9), ("0.8.0", 9)] {
+        for (text, rules) in [("0.7", 8), ("0.7.0", 8), ("0.8", 9), ("0.9.0", 10)] {
             assert_eq!(text.parse::<CompatibleRelease>().unwrap().rules, rules);
         }
-        for text in ["0.6", "0.9", "0.70", "7", "true", "0.7.", ".0"] {
+        for text in ["0.6", "0.10", "0.70", "7", "true", "0.7.", ".0"] {
             let error = text.parse::<CompatibleRelease>().unwrap_err();
-            assert!(error.ends_with("only with 0.7 or 0.8"), "{error}");
+            assert!(error.ends_with("only with one of 0.7, 0.8, 0.9"), "{error}");
         }
     }
 }
