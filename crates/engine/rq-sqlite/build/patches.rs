@@ -169,6 +169,22 @@ const WAL_IO: &[(&str, &str)] = &[
     ),
 ];
 
+/// Texts that are replaced, so that a checkpoint that a reader stops early leaves the database file
+/// in the state of one commit. SQLite omits each page that a later commit has written too, and so
+/// always page 1, whose applied index would then be older than the other pages (`src/file/pairing.rs`).
+const WHOLE_CHECKPOINTS: &[(&str, &str)] = &[
+    (
+        "walIteratorInit(Wal *pWal, u32 nBackfill, ",
+        "walIteratorInit(Wal *pWal, u32 nBackfill, u32 rq_last_frame, ",
+    ),
+    ("iLast = pWal->hdr.mxFrame;\n  iFirstPage", "iLast = rq_last_frame;\n  iFirstPage"),
+    (
+        "walIteratorInit(pWal, pInfo->nBackfill, ",
+        "walIteratorInit(pWal, pInfo->nBackfill, \
+         rq_combines_writes(pWal) ? mxSafeFrame : pWal->hdr.mxFrame, ",
+    ),
+];
+
 /// Texts that are replaced, so that the check of a file reads its rows once (`hooks::skip_row_checks`).
 const FILE_CHECK: &[(&str, &str)] = &[(
     "if( !IsOrdinaryTable(pTab) ) continue;\n        if( HasRowid(pTab) ){",
@@ -279,8 +295,9 @@ pub(crate) fn apply(mut source: String) -> String {
     for (body, prologue) in prologues.into_iter().rev() {
         source.insert_str(body, prologue);
     }
-    for (old, new) in [CORRECTIONS, WAL_IO, FILE_CHECK, OLDER_RULES, charges::REPLACEMENTS].concat()
-    {
+    let replacements =
+        [CORRECTIONS, WAL_IO, WHOLE_CHECKPOINTS, FILE_CHECK, OLDER_RULES, charges::REPLACEMENTS];
+    for (old, new) in replacements.concat() {
         let start = offset_of(&source, old);
         source.replace_range(start..start + old.len(), new);
     }
