@@ -86,6 +86,15 @@ pub enum OpenError {
         /// The database file.
         path: PathBuf,
     },
+    /// The WAL ends before frames that a checkpoint has already copied into the file.
+    #[error(
+        "{path}-wal is damaged, or is older than {path}: it lacks transactions that were already copied into that \
+         file, so opening them together would corrupt the data. Keep both files as they are"
+    )]
+    DamagedWal {
+        /// The database file.
+        path: PathBuf,
+    },
     /// The file was replaced by an old copy of itself.
     #[error(
         "{path} holds the entries up to {applied}, but this node had newer ones in it: it was replaced by an older copy. \
@@ -277,6 +286,7 @@ impl OpenError {
             | Self::Foreign { .. }
             | Self::Rebuilt { .. }
             | Self::Mixed { .. }
+            | Self::DamagedWal { .. }
             | Self::Older { .. }
             | Self::State { .. } => true,
             Self::Local { source, .. } => source.kind == LocalKind::Corrupt,

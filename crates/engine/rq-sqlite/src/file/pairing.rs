@@ -4,6 +4,11 @@
 //! corrupt one. So before SQLite opens them, we compare the marks (`header`) in their copies of page 1. Each entry
 //! writes a mark, and the WAL restarts only when all of it is in the file. So the file is never older than the entry
 //! before the first in the WAL, and never newer than the last.
+//!
+//! The same comparison finds a damaged WAL, which SQLite reads only up to the damage. A checkpoint syncs the WAL, and
+//! then copies the state of one commit, beginning with page 1 (`WHOLE_CHECKPOINTS` in `build/patches.rs`). So no crash
+//! can leave a file that is newer than its WAL. Damage after the commit that the file has is harmless: those entries
+//! are applied again from the log.
 
 use std::{
     ffi::OsString,
@@ -54,6 +59,24 @@ struct Wal {
     header: Option<Header>,
     /// Whether a transaction has not advanced the mark, as those of other programs do not.
     has_other_commits: bool,
+    /// The newest mark that is not cleared.
+    last_mark: Option<Mark>,
+    /// If no transaction is readable, the marks in the frames after the first invalid one.
+    unreadable_marks: Option<(Mark, Mark)>,
+}
+
+impl Wal {
+    /// Whether the database file with this mark has pages from frames that SQLite can no longer read.
+    fn ends_before(&self, file: Mark) -> bool {
+        match (self.last_mark, self.unreadable_marks) {
+            (Some(last), _) => last.file == file.file && last.index < file.index,
+            // SQLite would use the file alone, but the process may have been killed during the checkpoint.
+            (None, Some((first, last))) => {
+                first.file == file.file && (first.index..=last.index).contains(&file.index)
+            }
+            (None, None) => false,
+        }
+    }
 }
 
 /// How a database file relates to the WAL next to it.
@@ -66,6 +89,8 @@ pub(crate) enum Pairing {
     Matching,
     /// The two belong to different databases.
     Mixed,
+    /// The WAL lacks frames that were already copied into the file.
+    DamagedWal,
     /// The file does not begin like a database.
     NotADatabase,
 }
@@ -77,13 +102,20 @@ pub(crate) enum Pairing {
 fn examine(path: &Path) -> io::Result<Pairing> {
     let Some(wal) = open_wal(path)? else { return Ok(Pairing::Matching) };
     let matching = if wal.has_other_commits { Pairing::Matching } else { Pairing::Untouched };
-    let Marks::Range { first, last } = wal.marks else { return Ok(matching) };
+    if wal.last_mark.is_none() && wal.unreadable_marks.is_none() {
+        return Ok(matching);
+    }
     let mut header = [0; 100];
     if !fill(&mut File::open(path)?, &mut header)? {
         // SQLite removes the WAL of an empty file.
         return Ok(Pairing::Matching);
     }
     let main = Mark::from_page(&header);
+    if wal.ends_before(main) {
+        return Ok(Pairing::DamagedWal);
+    }
+
+    let Marks::Range { first, last } = wal.marks else { return Ok(matching) };
     let pages = number_at(&header, 28);
     let belongs = if main.is_cleared() {
         // A newly created file, before the first entry.
@@ -112,6 +144,7 @@ pub(crate) fn require_match(path: &Path) -> Result<Pairing, OpenError> {
     match pairing {
         Pairing::Untouched | Pairing::Matching => Ok(pairing),
         Pairing::Mixed => Err(OpenError::Mixed { path }),
+        Pairing::DamagedWal => Err(OpenError::DamagedWal { path }),
         Pairing::NotADatabase => {
             Err(OpenError::NotADatabase { path, message: "its first page is damaged".to_owned() })
         }
@@ -146,7 +179,13 @@ fn open_wal(path: &Path) -> io::Result<Option<Wal>> {
 
 /// Reads the frames that SQLite would: those with matching salts and checksums.
 fn read_wal(wal: &mut impl Read) -> io::Result<Wal> {
-    let mut complete = Wal { marks: Marks::None, header: None, has_other_commits: false };
+    let mut complete = Wal {
+        marks: Marks::None,
+        header: None,
+        has_other_commits: false,
+        last_mark: None,
+        unreadable_marks: None,
+    };
     let mut header = [0; 32];
     if !fill(wal, &mut header)? {
         return Ok(complete);
@@ -159,7 +198,10 @@ fn read_wal(wal: &mut impl Read) -> io::Result<Wal> {
     if !is_wal || !page_size.is_power_of_two() || !(512..=65536).contains(&page_size) {
         return Ok(complete);
     }
-    let (mut running, mut newest) = (Marks::None, None);
+
+    let mut running = Marks::None;
+    let mut newest = None;
+    let mut last_mark = None;
     let mut frame = vec![0; 24 + page_size];
     while fill(wal, &mut frame)? && frame[8..16] == header[16..24] {
         let (head, page) = frame.split_at(24);
@@ -169,7 +211,11 @@ fn read_wal(wal: &mut impl Read) -> io::Result<Wal> {
             break;
         }
         if number_at(head, 0) == 1 {
-            running = running.and(Mark::from_page(page));
+            let mark = Mark::from_page(page);
+            running = running.and(mark);
+            if !mark.is_cleared() {
+                last_mark = Some(mark);
+            }
             newest = page.first_chunk().copied();
         }
         if number_at(head, 4) != 0 {
@@ -177,10 +223,32 @@ fn read_wal(wal: &mut impl Read) -> io::Result<Wal> {
             let has_other_commits = complete.has_other_commits
                 || running == complete.marks
                 || running == Marks::Unknown;
-            complete = Wal { marks: running, header: newest, has_other_commits };
+            complete =
+                Wal { marks: running, header: newest, has_other_commits, last_mark, ..complete };
         }
     }
+
+    if complete.marks == Marks::None {
+        complete.unreadable_marks = read_remaining_marks(wal, &header[16..24], &mut frame)?;
+    }
     Ok(complete)
+}
+
+/// The first and the last mark in the remaining frames that have these salts, whatever their checksums.
+fn read_remaining_marks(
+    wal: &mut impl Read,
+    salts: &[u8],
+    frame: &mut [u8],
+) -> io::Result<Option<(Mark, Mark)>> {
+    let mut range = None;
+    while fill(wal, frame)? {
+        let (head, page) = frame.split_at(24);
+        let mark = Mark::from_page(page);
+        if head[8..16] == *salts && number_at(head, 0) == 1 && !mark.is_cleared() {
+            range = Some((range.map_or(mark, |(first, _)| first), mark));
+        }
+    }
+    Ok(range)
 }
 
 /// The checksum of a WAL, which continues from frame to frame.

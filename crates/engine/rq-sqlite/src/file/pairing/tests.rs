@@ -137,3 +137,100 @@ fn the_wal_reveals_the_write_of_another_program() {
     drop(other);
     assert!(!open_parts(&options).unwrap().opened.is_as_left);
 }
+
+/// Applies twenty entries, each of which increments one of ten counters. A reader stops the only
+/// checkpoint after entry 12.
+fn partly_checkpointed() -> (TempDir, Options) {
+    let mut bare = BareDatabase::new();
+    bare.apply(1, "CREATE TABLE counters (n, padding)");
+    bare.apply(
+        2,
+        "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 10)
+         INSERT INTO counters SELECT 0, zeroblob(3000) FROM c",
+    );
+    let mut reader = bare.parts.readers.page_reader().unwrap();
+    for index in 3..=20 {
+        bare.apply(index, &format!("UPDATE counters SET n = n + 1 WHERE rowid = {index} % 10 + 1"));
+        if index == 12 {
+            reader.begin().unwrap();
+        }
+    }
+    bare.write("PRAGMA wal_checkpoint(PASSIVE)");
+    let BareDatabase { parts, options, directory } = bare;
+    drop((reader, parts));
+    (directory, options)
+}
+
+/// Opens the database, and checks that its counters belong to its applied index.
+fn open_counters(options: &Options) -> Result<u64, OpenError> {
+    let parts = open_parts(options)?;
+    let index = parts.opened.state.applied.unwrap().index;
+    let sum = "SELECT sum(n) FROM counters";
+    let sum: i64 = parts.writer.connection.query_row(sum, [], |row| row.get(0)).unwrap();
+    assert_eq!(sum.unsigned_abs(), index - 2, "the increments up to entry {index}");
+    Ok(index)
+}
+
+#[test]
+fn no_damage_to_the_wal_leaves_pages_of_entries_that_would_be_applied_again() {
+    let (directory, options) = partly_checkpointed();
+    let wal_path = directory.path().join("db.sqlite-wal");
+    let database = fs::read(&options.path).unwrap();
+    let wal = fs::read(&wal_path).unwrap();
+    assert_eq!(Mark::from_page(&database).index, 12);
+
+    // Each place is damaged by a flipped bit, and by cutting the file there.
+    let frames = (32..wal.len()).step_by(24 + 4096);
+    let offsets = frames.flat_map(|frame| [frame + 9, frame + 2000]).chain([0, 17]);
+    let mut opened = std::collections::BTreeSet::new();
+    let mut refusals = 0;
+    for offset in offsets {
+        let mut flipped = wal.clone();
+        flipped[offset] ^= 1;
+        for damaged in [&flipped[..], &wal[..offset]] {
+            fs::write(&options.path, &database).unwrap();
+            fs::write(&wal_path, damaged).unwrap();
+            match open_counters(&options) {
+                Ok(index) => drop(opened.insert(index)),
+                Err(error) => {
+                    assert!(matches!(error, OpenError::DamagedWal { .. }), "{offset}: {error}");
+                    assert_eq!(fs::read(&wal_path).unwrap(), damaged, "the evidence is kept");
+                    refusals += 1;
+                }
+            }
+        }
+    }
+    assert!(refusals > 40, "{refusals}");
+    assert!(opened.into_iter().eq(12..20), "damage after entry 12 is no reason to refuse");
+}
+
+#[test]
+fn a_damaged_first_frame_is_refused_because_the_checkpoint_may_be_incomplete() {
+    let (directory, options) = partly_checkpointed();
+    let wal_path = directory.path().join("db.sqlite-wal");
+    let mut wal = fs::read(&wal_path).unwrap();
+    wal[200] ^= 1;
+    fs::write(&wal_path, wal).unwrap();
+    assert_eq!(examine(&options.path).unwrap(), Pairing::DamagedWal);
+}
+
+#[test]
+fn a_vacuum_in_the_wal_does_not_hide_its_damage() {
+    let mut bare = BareDatabase::new();
+    bare.apply(1, "CREATE TABLE t (x)");
+    bare.write("VACUUM");
+    bare.apply(2, "INSERT INTO t VALUES (1)");
+    bare.apply(3, "INSERT INTO t VALUES ('the damaged frame')");
+    bare.apply(4, "INSERT INTO t VALUES (4)");
+    bare.write("PRAGMA wal_checkpoint(PASSIVE)");
+    let BareDatabase { parts, options, directory } = bare;
+    drop(parts);
+    assert_eq!(examine(&options.path).unwrap(), Pairing::Matching);
+
+    let wal_path = directory.path().join("db.sqlite-wal");
+    let mut wal = fs::read(&wal_path).unwrap();
+    let offset = wal.windows(7).position(|bytes| bytes == b"damaged").unwrap();
+    wal[offset] ^= 1;
+    fs::write(&wal_path, wal).unwrap();
+    assert_eq!(examine(&options.path).unwrap(), Pairing::DamagedWal);
+}
