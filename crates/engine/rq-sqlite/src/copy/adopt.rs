@@ -516,6 +516,31 @@ mod tests {
     }
 
     #[test]
+    fn a_stale_full_text_index_is_a_warning() {
+        prepare_library().unwrap();
+        for script in [
+            "CREATE VIRTUAL TABLE \"a: b\" USING fts4(body, content=posts)",
+            "CREATE VIRTUAL TABLE \"a: b\" USING fts3(body); INSERT INTO \"a: b\" VALUES('x');
+             DELETE FROM \"a: b_content\"",
+            "CREATE VIRTUAL TABLE \"a: b\" USING fts5(body); INSERT INTO \"a: b\" VALUES('x');
+             UPDATE \"a: b_content\" SET c0 = 'y'",
+            "CREATE VIRTUAL TABLE \"a: b\" USING fts5(body); INSERT INTO \"a: b\" VALUES('x');
+             DELETE FROM \"a: b_data\" WHERE id > 10",
+        ] {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path().join("database");
+            let run = |sql: &str| Connection::open(&path).unwrap().execute_batch(sql).unwrap();
+            run("CREATE TABLE posts(body); INSERT INTO posts VALUES('an old post')");
+            run(script);
+            let warnings = check(&path).unwrap().warnings();
+            assert!(warnings.concat().ends_with("('rebuild'): a: b"), "{script}: {warnings:?}");
+
+            run("INSERT INTO \"a: b\" (\"a: b\") VALUES ('rebuild')");
+            assert_eq!(check(&path).unwrap(), CheckReport::default(), "{script}");
+        }
+    }
+
+    #[test]
     fn corrupt_files_are_refused() {
         prepare_library().unwrap();
         let directory = tempfile::tempdir().unwrap();

@@ -11,6 +11,9 @@ pub struct CheckReport {
     pub differing_indexes: BTreeSet<String>,
     /// The tables whose indexes and constraints need a function, collation or module that is missing here.
     pub unchecked_tables: BTreeSet<String>,
+    /// The full-text tables whose index does not match their rows. SQL alone can cause that, for
+    /// example by changing a table of external content without updating its index.
+    pub stale_search_tables: BTreeSet<String>,
 }
 
 impl CheckReport {
@@ -25,6 +28,10 @@ impl CheckReport {
                 &self.unchecked_tables,
                 "the indexes and constraints of these tables were not checked, because they need an application's own collation, function or module",
             ),
+            (
+                &self.stale_search_tables,
+                "these full-text indexes do not match their rows, so searches may be wrong; for each, run INSERT INTO name (name) VALUES ('rebuild')",
+            ),
         ];
         let findings = findings.into_iter().filter(|(names, _)| !names.is_empty());
         findings
@@ -37,12 +44,16 @@ impl CheckReport {
     /// Logs the warnings.
     pub fn log(&self) {
         for warning in self.warnings() {
-            tracing::warn!(component = "db", "checking a copy of the database: {warning}");
+            tracing::warn!(component = "db", "checking the database: {warning}");
         }
     }
 
     /// Records one row of the check's result. Returns false if the row reports damage.
     pub(super) fn accept(&mut self, connection: &Connection, problem: &str) -> bool {
+        if let Some(table) = stale_search_table(problem) {
+            self.stale_search_tables.insert(table.to_owned());
+            return true;
+        }
         match mismatched_index(problem) {
             Some(index) if self.differing_indexes.contains(index) => true,
             Some(index) => {
@@ -51,6 +62,20 @@ impl CheckReport {
             None => problem == "ok" || is_constraint_violation(problem),
         }
     }
+}
+
+/// The name of the table, if the problem comes from the check of a full-text module. The pages of
+/// its index are checked like those of any table.
+fn stale_search_table(problem: &str) -> Option<&str> {
+    if let Some(message) = problem.strip_prefix("fts5: ") {
+        let name = message.split_once("table \"").and_then(|(_, name)| name.strip_suffix('"'));
+        return Some(name.unwrap_or(message));
+    }
+    if let Some(message) = problem.strip_prefix("malformed inverted index for FTS") {
+        return Some(message.split_once(" table main.")?.1);
+    }
+    let message = problem.strip_prefix("unable to validate the inverted index for FTS")?;
+    Some(message.split_once(" table main.")?.1.rsplit_once(": ")?.0)
 }
 
 /// The name of the index, if the problem is that its entries do not match the rows.

@@ -56,7 +56,10 @@ impl Export {
             return Err(failure);
         }
         match checked {
-            Ok(_) => Ok(None),
+            Ok(report) => {
+                report.log();
+                Ok(None)
+            }
             Err(
                 AdoptError::Damaged(message)
                 | AdoptError::Open(OpenError::NotADatabase { message, .. }),
