@@ -14,7 +14,8 @@ static CHECKS: AtomicU64 = AtomicU64::new(0);
 pub struct CorruptionSigns {
     /// How often SQLite has reported corruption, as an error or as the result of a check.
     pub errors: u64,
-    /// How many queries have asked for an integrity check.
+    /// How often a client has run `PRAGMA integrity_check`. The quick check does not count, because
+    /// applications run that one routinely.
     pub checks: u64,
 }
 

@@ -4,20 +4,23 @@
 //! [`Export`], so they see the file rather than a cache, and end when the export is cancelled.
 
 use std::{
+    collections::BTreeSet,
     io,
     path::Path,
     sync::{Arc, Mutex},
 };
 
 use rq_sync::lock;
+use rusqlite::Connection;
 
 use crate::{
+    connection::{Access, name_at, open_copy_through},
     copy::{
         adopt::{AdoptError, check_pages},
         export::Export,
     },
-    error::{LocalError, OpenError, local_error},
-    file::{layout, sums::page_sum},
+    error::{LocalError, OpenError, SqliteError, local_error},
+    file::{layout, page_set::PageSet, sums::page_sum},
     read::page_reader::PageReadError,
     vfs::remote::PageSource,
 };
@@ -68,6 +71,27 @@ impl Export {
         }
     }
 
+    /// The tables and indexes that own these pages, as in "table orders". Reads the whole database.
+    /// Damage may hide an owner.
+    ///
+    /// # Errors
+    /// The export could not be read.
+    pub fn owners_of(
+        self: &Arc<Self>,
+        wanted: &PageSet,
+        scratch: &Path,
+    ) -> Result<BTreeSet<String>, PageReadError> {
+        let pages = Arc::new(CheckedPages { export: Arc::clone(self), failure: Mutex::default() });
+        let (_, page_count) = self.shape();
+        let source = Some(Arc::clone(&pages) as _);
+        let owners = open_copy_through(&scratch.join("checked.sqlite"), Access::Immutable, source)
+            .and_then(|connection| find_owners(&connection, wanted, page_count));
+        match lock(&pages.failure).take() {
+            Some(failure) => Err(failure),
+            None => Ok(owners.unwrap_or_default()),
+        }
+    }
+
     /// The checksums of these pages; `None` for a page that is free or beyond the end.
     ///
     /// # Errors
@@ -91,6 +115,31 @@ impl Export {
         self.read(number, 1, &mut page)?;
         Ok(page)
     }
+}
+
+fn find_owners(
+    connection: &Connection,
+    wanted: &PageSet,
+    page_count: u32,
+) -> Result<BTreeSet<String>, SqliteError> {
+    let mut trees = connection.prepare(
+        "SELECT type, name FROM sqlite_schema WHERE rootpage > 0
+         UNION ALL SELECT 'table', 'sqlite_schema'",
+    )?;
+    // A damaged tree may contain a cycle.
+    let mut pages = connection.prepare("SELECT pageno FROM dbstat WHERE name = ?1 LIMIT ?2")?;
+
+    let mut owners = BTreeSet::new();
+    let mut trees = trees.query([])?;
+    while let Some(tree) = trees.next()? {
+        let name = name_at(tree, 1)?;
+        let numbers = pages.query_map((&name, page_count), |row| row.get(0))?;
+        // The walk of a damaged tree ends with an error, which must not hide the other trees.
+        if numbers.map_while(Result::ok).any(|number| wanted.contains(number)) {
+            owners.insert(format!("{} {name}", name_at(tree, 0)?));
+        }
+    }
+    Ok(owners)
 }
 
 /// SQLite reports all problems of the B-trees in one row, below a heading.

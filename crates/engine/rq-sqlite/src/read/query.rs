@@ -145,7 +145,6 @@ impl Readers {
             return Ok(QueryEnd::Yielded);
         };
         if checks_integrity {
-            corruption::count_check();
             loan.renew()?;
         }
         self.run_on(loan.reader(), query, sink)
@@ -604,6 +603,9 @@ impl QueryControl {
         let width = columns.len();
         // The PRAGMAs name their only column after themselves.
         let is_check = matches!(columns, [only] if INTEGRITY_CHECKS.contains(&&*only.name));
+        if is_check && columns[0].name == INTEGRITY_CHECKS[0] {
+            corruption::count_check();
+        }
         sink.columns(columns);
         if is_check && more && statement.value(0) != ValueRef::Text(b"ok") {
             corruption::count_error();

@@ -6,8 +6,13 @@
 //! | a report | at startup, after a write, and after a client has run an integrity check |
 //!
 //! A check reads the whole database. So a pause follows each, whatever clients send.
+//!
+//! A changed page may hold a wrong value that no check can find, and a write may have copied that
+//! value anywhere. So the page stays reported until its content is right again, or until it has
+//! changed and the operator has then run `PRAGMA integrity_check`.
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -71,7 +76,7 @@ fn check_if_due(state: &StateLayer, handled: Triggers) -> (Triggers, bool) {
     record.store_if_outdated();
     let (signs, last_change) = (CorruptionSigns::current(), Some(state.progress.last_change()));
     let is_requested = signs.checks != handled.signs.checks;
-    let is_due = if record.reason().is_some() {
+    let is_due = if record.is_reported() {
         is_requested || last_change != handled.last_change || record.version() != handled.report
     } else {
         signs.errors != handled.signs.errors
@@ -81,17 +86,18 @@ fn check_if_due(state: &StateLayer, handled: Triggers) -> (Triggers, bool) {
         return (Triggers { signs, ..handled }, false);
     }
     let (former, version) = record.report();
-    let report = match check(state, &former, is_requested) {
-        Ok(report) => report,
+    let mut report = former.clone();
+    match check(state, &mut report, is_requested) {
+        Ok(()) => {}
         Err(PageReadError::Local(error)) if error.kind == LocalKind::Corrupt => {
-            DamageReport { problem: Some(error.message), pages: former.pages.clone() }
+            report.problem = Some(error.message);
         }
         Err(PageReadError::Interrupted) => return (handled, true),
         Err(error) => {
             tracing::warn!(component = "store", "cannot check the database for damage: {error}");
             return (handled, true);
         }
-    };
+    }
     let is_intact = report.is_empty();
     if !record.conclude(version, report) {
         return (handled, true);
@@ -111,40 +117,46 @@ fn check_if_due(state: &StateLayer, handled: Triggers) -> (Triggers, bool) {
     (Triggers { signs, last_change, report: record.version() }, true)
 }
 
-/// Checks the database, and returns the report that replaces `former`.
+/// Checks the database, and updates the report.
 fn check(
     state: &StateLayer,
-    former: &DamageReport,
+    report: &mut DamageReport,
     is_requested: bool,
-) -> Result<DamageReport, PageReadError> {
+) -> Result<(), PageReadError> {
     let export = Arc::new(state.engine.readers.begin_export(Journal::Wal)?);
     tokio::spawn(state.copier.cancel_at_wal_limit(export.handle(), CHECK_CANCELLED));
-    if let Some(problem) = export.find_damage(&state.engine.applier.replacer().options().scratch)? {
-        let problem = Some(problem.chars().take(PROBLEM_CHARACTERS_MAX).collect());
-        return Ok(DamageReport { problem, pages: former.pages.clone() });
+    let scratch = &state.engine.applier.replacer().options().scratch;
+    let numbers: Vec<_> = report.pages.keys().copied().collect();
+    let checksums: BTreeMap<_, _> =
+        numbers.iter().copied().zip(export.checksums_in_use(&numbers)?).collect();
+
+    // A page that was written since it was found may have another owner by now.
+    if !report.has_owners && !report.pages.is_empty() {
+        let is_unwritten = |page: &&ChangedPage| checksums[&page.number] == Some(page.after);
+        let unwritten = report.pages.values().filter(is_unwritten).map(|page| page.number);
+        let owners = export.owners_of(&unwritten.collect(), scratch)?;
+        report.add_owners(owners);
     }
-    if former.problem.is_some() {
-        // The check has failed before, so somebody has repaired the database.
-        return Ok(DamageReport::default());
+
+    let problem = export.find_damage(scratch)?;
+    report.problem = problem.map(|problem| problem.chars().take(PROBLEM_CHARACTERS_MAX).collect());
+    if report.problem.is_none() {
+        report.pages.retain(|number, page| is_still_damaged(page, checksums[number], is_requested));
     }
-    let numbers: Vec<_> = former.pages.keys().copied().collect();
-    let pages = former.pages.values().zip(export.checksums_in_use(&numbers)?);
-    let damaged = pages.filter(|(page, checksum)| is_still_damaged(page, *checksum, is_requested));
-    Ok(DamageReport {
-        problem: None,
-        pages: damaged.map(|(page, _)| (page.number, *page)).collect(),
-    })
+    if report.is_empty() {
+        *report = DamageReport::default();
+    }
+    Ok(())
 }
 
 /// Whether a changed page counts as damaged, although the database passes the integrity check.
 /// `checksum` is `None` if the page is free now.
 fn is_still_damaged(page: &ChangedPage, checksum: Option<u64>, is_requested: bool) -> bool {
     match checksum {
-        None => false,
         Some(checksum) if checksum == page.before => false,
         Some(checksum) if checksum == page.after => true,
-        // A write has copied the page, perhaps with a wrong value in it. Only the operator knows.
-        Some(_) => !is_requested,
+        // A write may have corrected the value, or only copied it. Only the operator knows.
+        Some(_) | None => !is_requested,
     }
 }
 
@@ -153,10 +165,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_operator_clears_a_changed_page_that_was_written_since() {
+    fn only_the_operator_clears_a_changed_page_that_was_written_or_freed_since() {
         let page = ChangedPage { number: 7, before: 1, after: 2 };
         for (checksum, expected) in [
-            (None, [false, false]),
+            (None, [true, false]),
             (Some(1), [false, false]),
             (Some(2), [true, true]),
             (Some(3), [true, false]),

@@ -6,7 +6,7 @@
 //! replaces the database.
 
 use std::{
-    collections::{BTreeMap, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
     io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
@@ -21,6 +21,9 @@ use serde::{Deserialize, Serialize};
 const REPORT_FILE: &str = "damage.json";
 /// The maximum size of that file, which suffices for [`ChangedPage::LISTED_MAX`] pages.
 const REPORT_BYTES_MAX: usize = 8 << 20;
+/// The most tables and indexes that a report names, and the length at which a name is cut.
+const OWNERS_MAX: usize = 8;
+const OWNER_CHARACTERS_MAX: usize = 100;
 
 /// The evidence of damage. It is empty for an intact database.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +33,10 @@ pub(crate) struct DamageReport {
     pub(crate) problem: Option<String>,
     /// The pages that have changed without a commit, by their numbers.
     pub(crate) pages: BTreeMap<u32, ChangedPage>,
+    /// The tables and indexes that owned those pages when they were found.
+    owners: BTreeSet<String>,
+    /// Whether the owners of all those pages were looked up.
+    pub(crate) has_owners: bool,
 }
 
 impl DamageReport {
@@ -39,16 +46,33 @@ impl DamageReport {
 
     /// Describes the evidence; `None` if there is none.
     fn reason(&self) -> Option<String> {
-        let changed = self.pages.keys().next().map(|first| match self.pages.len() - 1 {
+        let mut changed = self.pages.keys().next().map(|first| match self.pages.len() - 1 {
             0 => format!("page {first} has changed without a write"),
             others => format!("page {first} and {others} more have changed without a write"),
         });
+        if let Some(changed) = &mut changed
+            && !self.owners.is_empty()
+        {
+            let owners = Vec::from_iter(self.owners.iter().map(String::as_str)).join(", ");
+            let more = if self.owners.len() == OWNERS_MAX { ", and perhaps others" } else { "" };
+            changed.push_str(&format!(" (in {owners}{more})"));
+        }
         let checked =
             self.problem.as_ref().map(|problem| format!("the integrity check reports: {problem}"));
         match (changed, checked) {
             (Some(changed), Some(checked)) => Some(format!("{changed}, and {checked}")),
             (changed, checked) => changed.or(checked),
         }
+    }
+
+    /// Adds the owners of the pages that were found since the last call.
+    pub(crate) fn add_owners(&mut self, owners: BTreeSet<String>) {
+        for owner in owners {
+            if self.owners.len() < OWNERS_MAX {
+                self.owners.insert(owner.chars().take(OWNER_CHARACTERS_MAX).collect());
+            }
+        }
+        self.has_owners = true;
     }
 
     fn add_pages(&mut self, pages: &[ChangedPage]) {
@@ -62,6 +86,7 @@ impl DamageReport {
                 Entry::Occupied(mut known) => *known.get_mut() = *page,
                 Entry::Vacant(place) if has_capacity => {
                     place.insert(*page);
+                    self.has_owners = false;
                 }
                 Entry::Vacant(_) => {}
             }
@@ -109,6 +134,10 @@ impl DamageRecord {
     /// Why the database is known to be damaged.
     pub(crate) fn reason(&self) -> Option<String> {
         lock(&self.current).0.reason()
+    }
+
+    pub(crate) fn is_reported(&self) -> bool {
+        !lock(&self.current).0.is_empty()
     }
 
     pub(crate) fn report(&self) -> (DamageReport, ReportVersion) {
@@ -169,7 +198,9 @@ impl DamageRecord {
         storage.store(&report);
         match report.reason() {
             Some(reason)
-                if former.is_empty() || former.problem.is_none() != report.problem.is_none() =>
+                if former.is_empty()
+                    || former.problem.is_none() != report.problem.is_none()
+                    || former.owners != report.owners =>
             {
                 log_damage(&reason);
             }
@@ -246,6 +277,7 @@ mod tests {
         let mut report = DamageReport::default();
         let numbers = (0..70_000).map(|number| u32::MAX - number);
         report.add_pages(&Vec::from_iter(numbers.map(|number| page(number, u64::MAX, u64::MAX))));
+        report.add_owners((0..100).map(|number| format!("{number}{}", "\0".repeat(999))).collect());
         assert_eq!(report.pages.len(), ChangedPage::LISTED_MAX);
         assert!(serde_json::to_vec(&report).unwrap().len() < REPORT_BYTES_MAX - 4096);
     }
