@@ -15,11 +15,14 @@ pub struct ShrinkRequest {
     pub max_pages: u32,
     /// A step waits for a running member that lags by this many milliseconds.
     pub max_lag_ms: u64,
+    /// Whether to proceed although a member reports damage. Releases before 0.10.0 reject the key.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 impl Default for ShrinkRequest {
     fn default() -> Self {
-        Self { dry_run: false, restart: false, max_pages: 1024, max_lag_ms: 1000 }
+        Self { dry_run: false, restart: false, max_pages: 1024, max_lag_ms: 1000, force: false }
     }
 }
 
@@ -71,4 +74,7 @@ pub struct ShrinkResponse {
     /// At the end, the last page of the file, if that page seems to be neither in use nor free.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaked_page: Option<u32>,
+    /// The members whose report of damage [`ShrinkRequest::force`] has overridden.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub damaged: Vec<String>,
 }

@@ -42,6 +42,7 @@ async fn try_shrink(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
         restarts: request.restart,
         pages_max: request.max_pages,
         lag_ms_max: request.max_lag_ms,
+        ignores_damage: request.force,
     };
     match node.shrink(shrink_call, &call.route()).await {
         Ok(progress) => {
@@ -75,5 +76,6 @@ fn response(progress: ShrinkProgress) -> ShrinkResponse {
     response.unreachable = progress.unreachable;
     response.stalled = progress.stalled;
     response.leaked_page = progress.leaked_page;
+    response.damaged = progress.damaged;
     response
 }

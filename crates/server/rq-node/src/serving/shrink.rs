@@ -24,7 +24,11 @@ use crate::{
         message::{RpcRequest, RpcResponse},
         shrink::{FileQuery, FileReport, ShrinkCall, ShrinkPhase, ShrinkProgress},
     },
-    serving::{read::ROUND_TIMEOUT, transaction::Transactions, write::space::SpaceUse},
+    serving::{
+        read::ROUND_TIMEOUT,
+        transaction::Transactions,
+        write::{damage, space::SpaceUse},
+    },
 };
 
 /// How long a call scans before it responds.
@@ -35,6 +39,10 @@ const SCAN_PAGES: u32 = 512;
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 /// A member that does not respond in this time counts as not running.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often a job checks whether a member reports damage. A member that does not respond delays the
+/// check, so the next one also waits for [`DAMAGE_CHECK_PAUSE_FACTOR`] times as long as this one took.
+const DAMAGE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const DAMAGE_CHECK_PAUSE_FACTOR: u32 = 10;
 /// A stalled member is reported if its file exceeds the database by at least this much.
 const STALLED_EXCESS_BYTES_MIN: u64 = 1 << 20;
 /// After a step that has truncated this much, the members get [`TRUNCATION_WAIT`] to truncate their
@@ -57,6 +65,9 @@ struct Job {
     action: ShrinkAction,
     /// The index and the time of a step, until all running members have applied that step.
     lag_mark: Option<(u64, Instant)>,
+    /// The members that reported damage at the last check, and when the next check is due.
+    damaged: Vec<String>,
+    next_damage_check: Instant,
 }
 
 /// A job in use by one call. The job is always present.
@@ -102,7 +113,9 @@ impl Shrinks {
         self.check_rules()?;
         if call.is_dry_run {
             reads.sync(ROUND_TIMEOUT).await?;
-            return self.estimate().await;
+            let damaged = writes.damaged_members().await;
+            check_damage(&damaged, call)?;
+            return Ok(ShrinkProgress { damaged, ..self.estimate().await? });
         }
         writes.admit_as(|| SpaceUse::Frees)?;
         let mut locked = Arc::clone(&self.job).lock_owned().await;
@@ -116,12 +129,25 @@ impl Shrinks {
                 last_call: Instant::now(),
                 action: ShrinkAction::Continue,
                 lag_mark: None,
+                damaged: Vec::new(),
+                next_damage_check: Instant::now(),
             });
         }
-        job_of(&mut locked).last_call = Instant::now();
+
+        let job = job_of(&mut locked);
+        let now = Instant::now();
+        job.last_call = now;
+        if now >= job.next_damage_check {
+            job.damaged = writes.damaged_members().await;
+            let pause = DAMAGE_CHECK_INTERVAL.max(now.elapsed() * DAMAGE_CHECK_PAUSE_FACTOR);
+            job.next_damage_check = now + pause;
+        }
+        check_damage(&job.damaged, call)?;
+        let damaged = job.damaged.clone();
+
         let mut progress = self.advance(locked, call, credentials).await?;
         (progress.database_bytes, progress.free_bytes) = self.size().await?;
-        Ok(progress)
+        Ok(ShrinkProgress { damaged, ..progress })
     }
 
     async fn estimate(&self) -> Result<ShrinkProgress, Error> {
@@ -333,6 +359,15 @@ impl Shrinks {
             ShrinkError::Read(PageReadError::Interrupted) => Error::NotReady,
             ShrinkError::Read(_) | ShrinkError::Refused(_) => Error::Refused(error.to_string()),
         })
+    }
+}
+
+/// Refuses the call if these members report damage. Even a forced job refuses a damaged structure,
+/// which its scan finds.
+fn check_damage(damaged: &[String], call: ShrinkCall) -> Result<(), Error> {
+    match damaged.first() {
+        Some(node) if !call.ignores_damage => Err(damage::refusal_to_compact("shrinking", node)),
+        _ => Ok(()),
     }
 }
 

@@ -13,6 +13,10 @@ pub struct Shrink {
     /// Stop after this time. The next run scans again, and has less to move
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     pub time_limit: Option<Duration>,
+    /// Shrink although a node reports damage, if the structure of the database is intact. The archive then takes
+    /// over any wrong values
+    #[arg(long)]
+    pub force: bool,
     /// How long each step should take, and so delay other writes [default: 15ms]
     #[arg(long, value_name = "TIME", value_parser = duration, help_heading = "Pace")]
     pub batch_time: Option<Duration>,

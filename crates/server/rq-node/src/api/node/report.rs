@@ -324,6 +324,7 @@ impl Inner {
             free_bytes: self.serving.writes.space.measure(),
             // Read after the measurement.
             disk_report: self.serving.writes.space.own_report(),
+            is_damaged: self.state.progress.damage.is_reported(),
             memory_bytes: Some(self.base.options.limits.memory_bytes),
             space,
             bootstraps: self.control.membership.candidates.is_candidate(),

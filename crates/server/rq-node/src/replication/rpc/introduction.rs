@@ -164,6 +164,9 @@ pub(crate) struct Metadata {
     /// The capacity of the node's disk.
     #[prost(message, optional, tag = "50")]
     pub(crate) disk_report: Option<DiskReport>,
+    /// Whether the node reports that its database is damaged.
+    #[prost(bool, tag = "51")]
+    pub(crate) is_damaged: bool,
 }
 
 impl Metadata {

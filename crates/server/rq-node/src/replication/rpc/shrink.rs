@@ -15,6 +15,9 @@ pub struct ShrinkCall {
     /// A step waits for a running member that lags by this many milliseconds.
     #[prost(uint64, tag = "4")]
     pub lag_ms_max: u64,
+    /// Whether to proceed although a member reports damage.
+    #[prost(bool, tag = "5")]
+    pub ignores_damage: bool,
 }
 
 /// What a shrink is doing.
@@ -71,6 +74,9 @@ pub struct ShrinkProgress {
     /// At the end, the last page of the file, if that page seems to be neither in use nor free.
     #[prost(uint32, optional, tag = "11")]
     pub leaked_page: Option<u32>,
+    /// The members whose report of damage the call has ignored.
+    #[prost(string, repeated, tag = "12")]
+    pub damaged: Vec<String>,
 }
 
 /// Requests a [`FileReport`].

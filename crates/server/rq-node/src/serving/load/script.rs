@@ -23,6 +23,7 @@ use super::{Loads, ReplacementError, STEP_TIMEOUT};
 use crate::{
     CopyForm, DatabaseCopy, Error, Route,
     base::command::step::{Part, ReplacementStep},
+    serving::write::damage,
 };
 
 /// How often the script's file is polled for more data.
@@ -56,6 +57,10 @@ impl Loads {
         self.reads.sync(STEP_TIMEOUT).await?;
         self.writes.kind.forget();
         self.writes.kind.check_accepts_sql()?;
+        if self.state.progress.damage.is_reported() {
+            let work = "a long script, which runs on a copy of that database,";
+            return Err(Error::Request(damage::refusal(work, &self.base.identity.name)).into());
+        }
         let copy = self.reads.copy_database(CopyForm::Rollback, false, STEP_TIMEOUT).await?;
         let (path, is_complete) = (copy.path().to_owned(), Arc::default());
         let mut text = GrowingFile {

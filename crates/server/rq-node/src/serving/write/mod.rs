@@ -7,6 +7,7 @@
 
 pub(crate) mod batcher;
 mod claim;
+pub(crate) mod damage;
 mod disruptive;
 pub(crate) mod gate;
 pub(crate) mod holds;
@@ -225,7 +226,8 @@ impl Writes {
         }
     }
 
-    /// Proposes a maintenance command. A VACUUM is refused if a voter has no space for it.
+    /// Proposes a maintenance command. A VACUUM is refused if a member reports damage, or if a
+    /// voter has no space for it.
     pub(crate) async fn maintain(
         &self,
         maintenance: Maintenance,
@@ -233,6 +235,9 @@ impl Writes {
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
         if matches!(maintenance, Maintenance::Vacuum { .. }) {
+            if let Some(node) = Box::pin(self.damaged_members()).await.first() {
+                return Err(damage::refusal_to_compact("VACUUM", node));
+            }
             Box::pin(self.space.check_vacuum()).await?;
         }
         self.batcher.maintain(maintenance, tag, timeout).await

@@ -15,6 +15,7 @@ use rq_client::{Client, Effect, Error, Request};
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::Progress,
+    terminal::warn,
 };
 use rq_text::duration::GoDuration;
 use tokio::time::sleep;
@@ -116,6 +117,7 @@ impl<'a> Job<'a> {
         let lag_max = self.args.max_lag.unwrap_or(DEFAULT_LAG_MAX);
         let mut request = ShrinkRequest::default();
         request.restart = true;
+        request.force = self.args.force;
         request.max_lag_ms = u64::try_from(lag_max.as_millis()).unwrap_or(u64::MAX);
         let mut retries = Retries::new(FAILOVER_TIMEOUT, self.args.retries);
         self.show_bar(true);
@@ -151,6 +153,9 @@ impl<'a> Job<'a> {
     /// Learns from a response, and returns the delay before the next request.
     fn record(&mut self, response: ShrinkResponse) -> Result<Duration, Failure> {
         let scanned = response.scanned_bytes.saturating_sub(self.last.scanned_bytes);
+        if self.last.damaged.is_empty() {
+            warn_about_damage(&response.damaged);
+        }
         self.last = response;
         self.moved_bytes += self.last.moved_bytes;
         let is_scanning = self.last.phase == Phase::Scanning;
@@ -258,6 +263,17 @@ fn failure(error: Error) -> Failure {
             Failure::new(exit, format!("{message}\nThis needs the permission execute"))
         }
         _ => error.into(),
+    }
+}
+
+/// Warns that `--force` overrides the reports of these nodes, if there are any.
+pub(super) fn warn_about_damage(damaged: &[String]) {
+    if !damaged.is_empty() {
+        warn(&format!(
+            "the database is damaged on {}. When the shrink moves a damaged page, the archive takes \
+             over its wrong values; to keep the right ones, first run: rqctl restore run ARCHIVE --to FILE",
+            nodes(damaged)
+        ));
     }
 }
 

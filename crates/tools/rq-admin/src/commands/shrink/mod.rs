@@ -48,6 +48,9 @@ async fn plan_and_run(context: &Context, args: &Shrink) -> Result<JobOutput, Fai
     let planning = Box::pin(plan(context, args, &mut connection));
     let plan = unless_stopped(planning, "nothing was changed").await?;
     let has_work = plan.phase != Phase::Done;
+    if has_work {
+        job::warn_about_damage(&plan.damaged);
+    }
     if context.global.dry_run {
         context.print_unless_quiet(&report::dry_run(&plan))?;
         return context.end_dry_run(has_work).map(|()| JobOutput::default());
@@ -82,6 +85,7 @@ async fn plan(
     Box::pin(wait_for_long_write(&connection.client, context.limits().total)).await?;
     let mut request = ShrinkRequest::default();
     request.dry_run = true;
+    request.force = args.force;
     let mut retries = Retries::new(Duration::ZERO, args.retries);
     let plan = loop {
         let failure = match job::send(&connection.client, request).await {
