@@ -106,6 +106,10 @@ impl Database for BackupSource {
         self.0.counters()["store"]["num_auto_restores"] > 0
     }
 
+    fn reports_damage(&self) -> bool {
+        self.0.reports_damage()
+    }
+
     fn now(&self) -> Timestamp {
         Timestamp::now()
     }

@@ -47,6 +47,9 @@ pub trait Database: Send + Sync + 'static {
     /// Whether this process initialized the database from a backup.
     fn was_restored(&self) -> bool;
 
+    /// Whether the node reports that its database is damaged.
+    fn reports_damage(&self) -> bool;
+
     /// The current time.
     fn now(&self) -> Timestamp;
 
@@ -99,12 +102,26 @@ pub struct Backups<D> {
 struct BackupHistory {
     counts: Counts,
     last: LastBackup,
+    /// The index of the last change in the backup that this process has made of a damaged database.
+    damaged_index: u64,
     /// When and why the last attempt failed, if it did. The stored backup may then be older than the state says.
     failure: Option<(Timestamp, String)>,
     /// When and why the check of the store's settings failed, until it or a backup succeeds.
     inaccessible: Option<(Timestamp, String)>,
     /// Whether that check has ended with a success.
     is_access_verified: bool,
+}
+
+/// A temporary copy of the database, and its directory.
+type LocalCopy = (rq_storage::Disposable, tempfile::TempDir);
+
+/// What is done to a copy of the database before it is stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Treatment {
+    /// The copy is vacuumed and checked, if that is configured.
+    AsConfigured,
+    /// Nothing is done, because both would fail on a damaged database.
+    Unchanged,
 }
 
 /// The last backup.
@@ -226,7 +243,7 @@ impl<D: Database> Backups<D> {
             match self.round(&mut stop).await {
                 Ok(()) => retry_delay = RETRY_DELAY,
                 Err(Error::Stopped) => return,
-                Err(error @ Error::LostLeadership) => {
+                Err(error @ (Error::LostLeadership | Error::DamageReported)) => {
                     tracing::info!(
                         component = "uploader",
                         "backup to {}: {error}",
@@ -259,6 +276,9 @@ impl<D: Database> Backups<D> {
             return Ok(());
         }
         let origin = Origin { id: self.backup_id(index), cluster: self.database.cluster() };
+        if self.database.reports_damage() {
+            return self.back_up_damaged(index, &origin, stop).await;
+        }
         let last = self.last_origin(stop).await?;
         // After a failure, back up again: the stored backup may have failed its verification.
         if self.state().failure.is_none() && last.as_ref().is_some_and(|last| last.is_same(&origin))
@@ -277,7 +297,16 @@ impl<D: Database> Backups<D> {
             path if self.config.timestamp => name::stamped(path, time),
             path => path.to_owned(),
         };
-        let digest = self.store(&name, &origin, time, stop).await?;
+        let (chunks, copy) = self.read_database(Treatment::AsConfigured, stop).await?;
+        let before_commit = || {
+            if self.database.reports_damage() {
+                return Err(Error::DamageReported);
+            }
+            self.check_leadership()
+        };
+        let digest =
+            self.config.store.put(&name, &origin, time, chunks, &before_commit, stop).await?;
+        drop(copy);
         let verified = if self.config.verify {
             self.verify(&name, &digest, stop).await?;
             Some(self.database.now())
@@ -285,9 +314,43 @@ impl<D: Database> Backups<D> {
             None
         };
         self.record_success(index, began, &digest, verified);
-        if let Some(keep) = self.config.keep {
+        if let Some(keep) = self.config.keep
+            && !self.database.reports_damage()
+        {
             self.prune(keep, &name, stop).await?;
         }
+        Ok(())
+    }
+
+    /// Overwrites one extra file, because a damaged database must displace no earlier backup, but
+    /// its later writes need a backup too.
+    async fn back_up_damaged(
+        &self,
+        index: u64,
+        origin: &Origin,
+        stop: &mut Stop,
+    ) -> Result<(), Error> {
+        if index == self.state().damaged_index {
+            self.state().counts.num_uploads_skipped += 1;
+            return Ok(());
+        }
+        let store = &self.config.store;
+        let name = name::of_damaged(store.path());
+        let (chunks, _copy) = self.read_database(Treatment::Unchanged, stop).await?;
+        let before_commit = || self.check_leadership();
+        let time = self.database.now();
+        let digest = store.put(&name, origin, time, chunks, &before_commit, stop).await?;
+        tracing::warn!(
+            component = "uploader",
+            "the database is damaged, so its backup at {store} is stored unchecked as {name}, and no \
+             earlier backup is deleted. Follow: rqctl runbook damaged-file"
+        );
+
+        // The times in the status stay those of the last good backup.
+        let mut state = self.state();
+        state.damaged_index = index;
+        state.failure = None;
+        state.counts.total_upload_bytes += digest.bytes;
         Ok(())
     }
 
@@ -346,15 +409,13 @@ impl<D: Database> Backups<D> {
         }
     }
 
-    /// Copies the database and stores the copy.
-    async fn store(
+    /// Begins to read the database. The local copy, if there is one, must outlive the chunks.
+    async fn read_database(
         &self,
-        name: &str,
-        origin: &Origin,
-        time: Timestamp,
+        treatment: Treatment,
         stop: &mut Stop,
-    ) -> Result<Digest, Error> {
-        let (chunks, _copy) = match self.local_copy(stop).await {
+    ) -> Result<(Chunks, Option<LocalCopy>), Error> {
+        Ok(match self.local_copy(treatment, stop).await {
             Ok(copy) => (Chunks::of(&copy.0.0, &self.config)?, Some(copy)),
             Err(error) if is_out_of_space(&error) => {
                 tracing::warn!(
@@ -366,24 +427,20 @@ impl<D: Database> Backups<D> {
                 (Chunks::written_by(write, bytes, &self.scratch, &self.config), None)
             }
             Err(error) => return Err(error),
-        };
-        let before_commit = || self.check_leadership();
-        self.config.store.put(name, origin, time, chunks, &before_commit, stop).await
+        })
     }
 
-    /// Copies the database into a temporary directory, and checks the copy if that is configured.
-    async fn local_copy(
-        &self,
-        stop: &mut Stop,
-    ) -> Result<(rq_storage::Disposable, tempfile::TempDir), Error> {
+    /// Copies the database into a temporary directory.
+    async fn local_copy(&self, treatment: Treatment, stop: &mut Stop) -> Result<LocalCopy, Error> {
+        let is_as_configured = treatment == Treatment::AsConfigured;
         let directory = tempfile::Builder::new().prefix("rq-backup-").tempdir_in(&self.scratch);
         let directory = directory.map_err(Error::file(&self.scratch))?;
         let copy = directory.path().join("copy.sqlite");
         let removed = rq_storage::Disposable(copy.clone());
-        let copied =
-            async { self.database.copy(&copy, self.config.vacuum).await.map_err(Error::Copy) };
+        let vacuum = self.config.vacuum && is_as_configured;
+        let copied = async { self.database.copy(&copy, vacuum).await.map_err(Error::Copy) };
         unless_stopped(stop, copied).await?;
-        if self.config.verify {
+        if self.config.verify && is_as_configured {
             let checked = async { self.database.check(&copy).await.map_err(Error::Copy) };
             unless_stopped(stop, checked).await?;
         }

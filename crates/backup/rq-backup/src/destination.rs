@@ -215,6 +215,10 @@ impl Destination {
             if self.id_key().is_none() {
                 let path = blob.local_path().unwrap_or(Path::new(name));
                 commit_despite_shutdown(&mut upload, stop).await?;
+                // The description must remain that of the last good backup.
+                if name == name::of_damaged(&self.name) {
+                    return Ok(digest);
+                }
                 let timestamp = time.as_millisecond();
                 let file = MetadataFile { id, timestamp, name: path.to_owned(), cluster };
                 let json = serde_json::to_vec(&file).map_err(|it| Error::file(path)(it.into()))?;

@@ -73,6 +73,9 @@ pub enum Error {
     /// This node lost leadership during the backup.
     #[error("cancelled because this node is no longer the leader")]
     LostLeadership,
+    /// The node began to report damage during the backup.
+    #[error("cancelled because the database was found to be damaged")]
+    DamageReported,
     /// The download timed out.
     #[error("timed out after {0:?}; raise \"timeout\" in the -auto-restore file")]
     Timeout(std::time::Duration),

@@ -14,6 +14,8 @@
 //! 4. `destination` uploads the chunks. The backup becomes visible only if all of them were read correctly and this
 //!    node is still the leader; otherwise the upload is aborted.
 //! 5. If configured, the backup is read back and compared, and older ones are deleted.
+//!
+//! While the node reports damage, each backup overwrites one extra file instead, and nothing is deleted.
 
 mod config;
 

@@ -12,6 +12,12 @@ pub(crate) fn stamped(path: &str, time: Timestamp) -> String {
     format!("{prefix}{time}_{last}")
 }
 
+/// The name of the one backup that is made while the database is damaged. No restore chooses that
+/// file, and no retention rule counts it.
+pub(crate) fn of_damaged(path: &str) -> String {
+    format!("{path}.damaged")
+}
+
 /// Whether `found` is `path` with a timestamp.
 pub(crate) fn is_stamped(found: &str, path: &str) -> bool {
     let ((prefix, last), (found_prefix, found_last)) = (split(path), split(found));

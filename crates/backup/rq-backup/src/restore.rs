@@ -22,7 +22,7 @@ use crate::{
     SQLITE_MAGIC, SourceError, SourceFile,
     config::{RestoreConfig, STALL_TIMEOUT},
     error::Error,
-    is_sql_dump,
+    is_sql_dump, name,
 };
 
 /// How often the progress of a download is checked.
@@ -94,6 +94,14 @@ async fn expiry(timeout: Option<Duration>, file: &File) -> Error {
 
 async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<u64, Error> {
     let store = &config.store;
+    // A failure of the store shows in the download.
+    let damaged = store.blob(&name::of_damaged(store.path()))?;
+    if damaged.exists().await.unwrap_or(false) {
+        tracing::warn!(
+            "auto-restore: {damaged} is not restored, because its node reported damage. It may have \
+             later writes, and wrong values. To compare it with the restored data, use rqctl diff"
+        );
+    }
     let newest = if config.timestamp { store.newest().await? } else { None };
     let blob = store.blob(newest.as_deref().unwrap_or(store.path()))?;
     tracing::info!("auto-restore: downloading {blob}");

@@ -32,6 +32,42 @@ fn uncompressed(path: &Path) -> Vec<u8> {
 }
 
 #[tokio::test]
+async fn backups_of_a_damaged_database_overwrite_one_extra_file() {
+    for more in [r#", "verify": true"#, r#", "verify": true, "timestamp": true, "keep": 1"#] {
+        let folder = tempfile::tempdir().unwrap();
+        let read = |name: &str| fs::read(folder.path().join("made").join(name)).unwrap();
+        let data = MockDatabase::at(7);
+        let node = Node::start(&config(folder.path(), more), &data);
+        node.wait_idle().await;
+        let good: Vec<_> =
+            names(folder.path()).into_iter().map(|name| (read(&name), name)).collect();
+        let status = node.backups.status();
+
+        // The report begins during a backup. Later copies would also fail the check.
+        data.finds_damage.store(true, SeqCst);
+        for change in [8, 9, 10] {
+            let uploaded = node.backups.counts().total_upload_bytes;
+            data.change.store(change, SeqCst);
+            node.until(|counts| counts.total_upload_bytes > uploaded).await;
+            assert_eq!(uncompressed(&folder.path().join("made/db.gz.damaged")), data.content());
+            data.is_damaged.store(true, SeqCst);
+        }
+        node.wait_idle().await;
+        assert_eq!(names(folder.path()).len(), good.len() + 1, "{more}");
+        assert!(good.iter().all(|(content, name)| read(name) == *content), "{more}");
+        assert_eq!(node.backups.status().last_verified_time, status.last_verified_time);
+
+        // The end of the report needs no write to be followed by a good backup.
+        for flag in [&data.finds_damage, &data.is_damaged, &data.reports_damage] {
+            flag.store(false, SeqCst);
+        }
+        node.until(|counts| counts.num_uploads_ok == 2).await;
+        assert_eq!(node.backups.status().last_index, "10");
+        assert_eq!(node.stop().await.num_uploads_fail, 0);
+    }
+}
+
+#[tokio::test]
 async fn each_change_is_backed_up_once_also_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let data = MockDatabase::at(7);

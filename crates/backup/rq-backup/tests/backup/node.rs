@@ -27,6 +27,9 @@ pub(crate) struct MockDatabase {
     pub(crate) is_deposed: AtomicBool,
     /// Whether copies fail the integrity check.
     pub(crate) is_damaged: AtomicBool,
+    pub(crate) reports_damage: AtomicBool,
+    /// Whether the node begins to report damage while a copy is made.
+    pub(crate) finds_damage: AtomicBool,
     pub(crate) was_restored: AtomicBool,
     pub(crate) change: AtomicU64,
     pub(crate) cluster: Mutex<Option<String>>,
@@ -78,6 +81,10 @@ impl Database for Handle {
         self.0.was_restored.load(SeqCst)
     }
 
+    fn reports_damage(&self) -> bool {
+        self.0.reports_damage.load(SeqCst)
+    }
+
     fn now(&self) -> Timestamp {
         Timestamp::from_second(BEGINNING + self.0.seconds.fetch_add(1, SeqCst)).unwrap()
     }
@@ -85,6 +92,7 @@ impl Database for Handle {
     async fn copy(&self, path: &Path, _: bool) -> Result<(), Box<dyn Error + Send + Sync>> {
         self.0.copies.fetch_add(1, SeqCst);
         self.0.follows.fetch_or(self.0.is_deposed.load(SeqCst), SeqCst);
+        self.0.reports_damage.fetch_or(self.0.finds_damage.load(SeqCst), SeqCst);
         Ok(fs::write(path, self.0.content())?)
     }
 
