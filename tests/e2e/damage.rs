@@ -10,7 +10,7 @@ use std::{
 };
 
 use rq_tests::{Node, NodeBuilder, cluster::Cluster};
-use rusqlite::Connection;
+use rusqlite::{Connection, OpenFlags};
 use serde_json::{Value, json};
 
 use crate::desk::{Desk, after};
@@ -374,6 +374,161 @@ fn a_changed_value_is_reported_until_it_is_corrected_and_checked() {
     scene.node.execute(r#"["UPDATE notes SET text = replace(text, '?', 'x')"]"#);
     assert_eq!(scene.node.value("PRAGMA integrity_check"), "ok");
     scene.wait(|scene| !scene.is_damaged());
+    scene.assert_recovered();
+}
+
+/// A node with an archive, whose table has a wrong value that its index does not have.
+fn scene_with_a_wrong_value() -> Scene {
+    let mut scene = Scene::new("-archive ARCHIVE");
+    scene.node.stop();
+    overwrite(scene.node.directory(), scene.find("note 200", false) + 20, b"?");
+    scene.node.restart();
+    scene.wait_for_report();
+    scene
+}
+
+#[test]
+fn a_wrong_value_is_reported_with_its_table_although_its_page_is_rewritten_and_freed() {
+    let scene = scene_with_a_wrong_value();
+    let status = |scene: &Scene| scene.desk.ok("rqctl status");
+    scene.wait(|scene| status(scene).contains("missing from index by_text"));
+    assert!(status(&scene).contains("changed without a write (in table notes)"));
+
+    // The first write makes the integrity check pass, and the second moves the wrong value.
+    scene.node.execute(r#"["REINDEX"]"#);
+    scene.node.execute(r#"["CREATE TABLE moved AS SELECT * FROM notes", "DROP TABLE notes"]"#);
+    assert_eq!(scene.node.value("PRAGMA quick_check"), "ok");
+    scene.wait(|scene| !status(scene).contains("by_text"));
+    assert!(status(&scene).contains("changed without a write (in table notes)"));
+
+    scene.node.execute(r#"["UPDATE moved SET text = replace(text, '?', 'x')"]"#);
+    assert_eq!(scene.node.value("PRAGMA integrity_check"), "ok");
+    scene.wait(|scene| !scene.is_damaged());
+}
+
+#[test]
+fn a_damaged_database_is_rewritten_only_by_force() {
+    let scene = scene_with_a_wrong_value();
+    let fill = r#"["CREATE TABLE spare AS SELECT zeroblob(4000000)", "DROP TABLE spare"]"#;
+    scene.node.execute(fill);
+    let advice = "First follow: rqctl runbook damaged-file";
+    scene.desk.expect("rqctl shrink --yes", 11, advice);
+    scene.desk.expect("rqctl shrink --dry-run", 11, "use rqctl shrink --force");
+    scene.desk.expect("rqsh -c VACUUM", 3, advice);
+    let script = "INSERT INTO log VALUES ('a long script');\n".repeat(300_000);
+    assert!(scene.node.post("/db/load", script).text().contains(advice));
+    scene.write_archived();
+    scene.assert_archive_is_intact(2);
+
+    scene.desk.expect("rqctl shrink --force --yes --quiet", 0, "the archive takes over");
+    assert_eq!(scene.node.value("PRAGMA freelist_count"), 0);
+    assert!(scene.is_damaged());
+}
+
+#[test]
+fn a_damaged_follower_stops_vacuum_and_shrink() {
+    let mut cluster = Cluster::builder(3).flags(["-check-interval", "0"]).errors_expected().start();
+    cluster.node(0).execute(r#"["CREATE TABLE t (a)"]"#);
+    cluster.wait_settled();
+    let member = cluster.a_follower();
+    cluster.stop(member);
+    // The checksum of the damaged content is unknown, so the page counts as written since.
+    let report = json!({ "pages": { "2": { "number": 2, "before": 1, "after": 2 } } });
+    fs::write(cluster.directory(member).join("raft/damage.json"), report.to_string()).unwrap();
+    cluster.launch_again(member);
+    cluster.wait_all_ready();
+
+    let leader = cluster.node(cluster.wait_leader());
+    let refusal = format!("node {} reports that its database is damaged", member + 1);
+    assert!(leader.post("/db/execute", r#"["VACUUM"]"#).text().contains(&refusal));
+    assert!(leader.post("/db/shrink", "{}").text().contains(&refusal));
+    cluster.stop(member);
+    cluster.node(cluster.wait_leader()).execute(r#"["VACUUM"]"#);
+}
+
+#[test]
+fn backups_of_a_damaged_database_displace_no_earlier_ones() {
+    let mut scene = Scene::new("-archive ARCHIVE");
+    scene.desk.ok("mkdir backups; rqctl backup create backups; rqctl backup create one.sqlite");
+    let good = scene.desk.ok("ls backups/*.sqlite");
+    scene.node.stop();
+    scene.change_value();
+    scene.node.restart();
+    scene.wait_for_report();
+
+    for _ in 0..2 {
+        scene.desk.expect("rqctl backup create backups --quiet", 0, "It is marked");
+        scene.desk.expect("rqctl backup create one.sqlite --force", 0, "It is marked");
+    }
+    scene.desk.expect("rqctl backup create backups --max-age 1h", 0, "nothing to do");
+    scene.desk.expect("rqctl backup prune backups --keep-last 1 --yes", 0, "nothing to remove");
+    assert_eq!(scene.desk.ok("ls one.*damage"), "one.sqlite.before-damage");
+    let wrong_rows = "SELECT count(*) FROM notes WHERE text LIKE '%?%'";
+    assert_eq!(scene.desk.ok(&format!("sqlite3 one.sqlite.before-damage \"{wrong_rows}\"")), "0");
+
+    // A marked backup is restored only by its name, and the refusal leads to the good one.
+    scene.desk.expect("rqctl restore run one.sqlite --to copy.sqlite", 0, "may have wrong values");
+    let refusal = scene.desk.expect("rqctl restore run backups --confirm 1", 8, &good);
+    let previous = after(&refusal, "the previous backup is ");
+    scene.desk.ok(&format!("rqctl restore run {previous} --confirm 1"));
+    assert_eq!(scene.node.value(wrong_rows), 0);
+    scene.assert_recovered();
+}
+
+#[test]
+fn an_automatic_restore_names_the_backup_of_the_damaged_database() {
+    let desk = Desk::new();
+    let store = json!({ "type": "file", "sub": { "dir": desk.name(""), "name": "db.sqlite" } });
+    desk.ok(
+        "sqlite3 db.sqlite 'CREATE TABLE good (a)'; sqlite3 db.sqlite.damaged 'CREATE TABLE t (a)'",
+    );
+    let node = Node::builder().flags(["-auto-restore", &store.to_string()]).start();
+    assert_eq!(node.value("SELECT name FROM sqlite_schema"), "good");
+    assert!(node.log().contains("db.sqlite.damaged is not restored"), "{}", node.log());
+}
+
+#[test]
+fn a_wal_that_is_damaged_after_a_partial_checkpoint_is_not_replayed() {
+    let mut scene = Scene::new("-archive ARCHIVE -archive-proof-interval 0");
+    scene.node.execute(r#"["CREATE TABLE files (content)", "INSERT INTO files VALUES (1)"]"#);
+    scene.node.execute(r#"["UPDATE files SET content = 'the damaged frame'"]"#);
+    scene.write_archived();
+
+    // The reader stops the checkpoint that the large write makes due.
+    let path = scene.node.directory().join("db.sqlite");
+    let reader = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+    reader.execute_batch("BEGIN; SELECT count(*) FROM log").unwrap();
+    scene.node.execute(r#"["INSERT INTO files VALUES (zeroblob(20000000))"]"#);
+    // Another process reads the file, because closing it here would release the reader's lock.
+    scene.wait(|scene| scene.desk.ok("grep -c 'the damaged frame' node1/db.sqlite || true") != "0");
+    scene.node.kill();
+    drop(reader);
+
+    let wal_path = scene.node.directory().join("db.sqlite-wal");
+    let mut wal = fs::read(&wal_path).unwrap();
+    let offset = wal.windows(17).position(|bytes| bytes == b"the damaged frame").unwrap();
+    wal[offset] ^= 1;
+    fs::write(wal_path, wal).unwrap();
+    let error = scene.fail_to_start();
+    assert!(error.contains("db.sqlite-wal is damaged") && error.contains("runbook damaged-file"));
+
+    scene.desk.ok("mv node1 damaged");
+    scene.replace_node("-archive ARCHIVE -restore-from ARCHIVE");
+    scene.wait(|scene| scene.query("SELECT count(*) FROM log").contains("[[2]]"));
+}
+
+#[test]
+fn a_stale_full_text_index_is_not_damage() {
+    let scene = Scene::new("");
+    scene.node.execute(r#"["CREATE VIRTUAL TABLE search USING fts4 (text, content=notes)"]"#);
+    let advice = "run INSERT INTO name (name) VALUES ('rebuild'): search";
+    scene.desk.expect("rqctl backup create stale.sqlite", 0, advice);
+    assert_ne!(scene.node.value("PRAGMA integrity_check"), "ok");
+    scene.wait(|scene| scene.node.log().contains("has passed an integrity check"));
+    assert!(scene.node.log().contains(advice) && !scene.is_damaged());
+
+    scene.desk.expect("rqctl restore run stale.sqlite --confirm 1", 0, advice);
+    scene.node.execute(r#"["INSERT INTO search (search) VALUES ('rebuild')"]"#);
     scene.assert_recovered();
 }
 

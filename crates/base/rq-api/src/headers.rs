@@ -14,6 +14,8 @@ pub const WARNING: &str = "x-rq-warning";
 pub const LEVEL: &str = "x-rq-level";
 /// The last log entry in a backup.
 pub const INDEX: &str = "x-rq-index";
+/// Has the value 1 if a backup is from a node that reports damage.
+pub const DAMAGED: &str = "x-rq-damaged";
 /// The IDs of the writes that a request has committed, separated by commas.
 pub const WRITE: &str = "x-rq-write";
 /// The ID of the cluster that a backup or a list of members is from, or for which a relayed request is meant.

@@ -12,7 +12,7 @@ use rq_api::{
     error::Code,
     params::{self, BackupFormat},
 };
-use rq_node::{Backup, Compression, Content, CopyError, CopyForm, Error, Sha256};
+use rq_node::{Backup, Compression, Content, CopyError, CopyForm, Error, Node, Sha256};
 
 use super::hold;
 use crate::server::{
@@ -70,7 +70,7 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
         Ok(copy) => {
             call.service.metrics.backups_made.increment();
             call.service.last_backup_ms.store(copy.made_at_ms, Ordering::Relaxed);
-            send(call, copy, node.cluster_id(), reservation).await
+            send(call, copy, node, reservation).await
         }
         Err(CopyError::Node(error)) => error::text_reply(call, &error, ""),
         Err(error) if error.is_out_of_space() && form == CopyForm::Vacuumed => {
@@ -85,7 +85,7 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
 async fn send(
     call: &HttpCall<'_>,
     copy: Backup,
-    cluster: Option<String>,
+    node: &Node,
     reservation: impl Send + 'static,
 ) -> Reply {
     let params = &call.params;
@@ -123,9 +123,19 @@ async fn send(
         let value = HeaderValue::try_from(hex(&sum)).map_err(io::Error::other)?;
         Ok(HeaderMap::from_iter([(X_RQ_SHA256, value)]))
     });
+    let cluster = node.cluster_id();
+    let is_damaged = node.reports_damage();
     Reply {
         content_type: Some(content_type),
-        streamed: Some(StreamedBody { stream, index, cluster, made_at, sha256, trailer }),
+        streamed: Some(StreamedBody {
+            stream,
+            index,
+            cluster,
+            is_damaged,
+            made_at,
+            sha256,
+            trailer,
+        }),
         ..Reply::empty(StatusCode::OK).served(ServedBy::ThisNode)
     }
 }

@@ -52,6 +52,8 @@ pub(crate) struct StreamedBody {
     pub(crate) index: Option<u64>,
     /// The cluster whose data the body holds.
     pub(crate) cluster: Option<String>,
+    /// Whether the node reports that the database in the body is damaged.
+    pub(crate) is_damaged: bool,
     /// When the content was created, as an HTTP date.
     pub(crate) made_at: Option<String>,
     /// The content's SHA-256 checksum in hexadecimal, if known.
@@ -159,7 +161,15 @@ impl Reply {
 impl StreamedBody {
     /// A body without metadata.
     pub(crate) fn new(stream: BodyStream) -> Self {
-        Self { stream, index: None, cluster: None, made_at: None, sha256: None, trailer: None }
+        Self {
+            stream,
+            index: None,
+            cluster: None,
+            is_damaged: false,
+            made_at: None,
+            sha256: None,
+            trailer: None,
+        }
     }
 
     /// Writes the body's metadata into the headers.
@@ -169,6 +179,9 @@ impl StreamedBody {
         }
         if let Some(Ok(cluster)) = self.cluster.map(HeaderValue::try_from) {
             headers.insert(rq_api::headers::CLUSTER, cluster);
+        }
+        if self.is_damaged {
+            headers.insert(rq_api::headers::DAMAGED, HeaderValue::from(1));
         }
         if let Some(Ok(time)) = self.made_at.map(HeaderValue::try_from) {
             headers.insert(header::LAST_MODIFIED, time);

@@ -105,7 +105,7 @@ impl BackupInput {
             None => None,
         };
         let backup = compare(path, downloaded.as_ref(), shown).await?;
-        backup.iter().for_each(BackupFile::warn_about_exclusions);
+        backup.iter().for_each(BackupFile::warn_about_origin);
         let time = backup.as_ref().map(BackupFile::time);
         let position = backup.as_ref().and_then(BackupFile::position);
         let input = Self::examine(path, downloaded, &identities)?;

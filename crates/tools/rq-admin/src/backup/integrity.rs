@@ -58,7 +58,7 @@ pub(crate) async fn examine(
     {
         return Err(Failure::new(Exit::Invalid, format!("{} is {}", copy.path, doubt.reason)));
     }
-    copy.warn_about_exclusions();
+    copy.warn_about_origin();
     let scratch = scratch()?;
     let (folder, path, of) = (scratch.path().to_owned(), PathBuf::from(&copy.path), copy.clone());
     let work = async {

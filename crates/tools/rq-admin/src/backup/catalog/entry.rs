@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use rq_backup::{BackupFacts, BackupPlace};
 use rq_blob::codec::plain_name;
 use rq_health::history::LogPosition;
+use rq_terminal::terminal::warn;
 use serde_json::{Value, json};
 
 use super::{
@@ -14,6 +15,9 @@ use super::{
     time::{time_in_name, whole_seconds},
 };
 use crate::backup::cloud;
+
+/// The state of a backup that was taken while its node reported damage.
+const FROM_DAMAGED_DATABASE: &str = "from a damaged database";
 
 /// The result of a verification or a restore test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,12 +152,14 @@ impl BackupFile {
         !self.is_empty && self.may_be_complete() && self.damage().is_none() && !self.may_be_script()
     }
 
-    /// Warns that the backup was made with exclusions, which its content does not show.
-    pub(crate) fn warn_about_exclusions(&self) {
-        if let Ok(Manifest { excluded, .. }) = &self.manifest
-            && !excluded.is_empty()
-        {
-            rq_terminal::terminal::warn(&format!("{} is a partial backup, {excluded}", self.path));
+    /// Warns of what the content of the backup does not show: exclusions, or its node's report of damage.
+    pub(crate) fn warn_about_origin(&self) {
+        let Ok(manifest) = &self.manifest else { return };
+        if !manifest.excluded.is_empty() {
+            warn(&format!("{} is a partial backup, {}", self.path, manifest.excluded));
+        }
+        if manifest.damaged {
+            warn(&format!("{} is {FROM_DAMAGED_DATABASE}, and may have wrong values", self.path));
         }
     }
 
@@ -164,6 +170,7 @@ impl BackupFile {
             (_, Some(found)) if found.result == TestResult::Damaged => {
                 Some(format!("damaged (detected at {})", whole_seconds(found.time)))
             }
+            (Ok(manifest), _) if manifest.damaged => Some(FROM_DAMAGED_DATABASE.to_owned()),
             _ => None,
         }
     }

@@ -59,6 +59,9 @@ pub(crate) struct Manifest {
     /// Each later backup inherits this, so that pruning does not lose it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) successor: bool,
+    /// Whether its node reported damage, so that it may have wrong values although it passes every check.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) damaged: bool,
     /// The program that wrote it.
     pub(crate) tool: String,
     /// While the backup is being replaced: the manifest of the new one. The file's content decides which applies.

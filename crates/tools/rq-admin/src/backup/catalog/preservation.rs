@@ -26,9 +26,6 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
     let (suffix, reason) = match BackupFile::find(path).await {
         // Replacing a hard link leaves the backup under its own name.
         Ok(old) if old.path != location => return Ok(false),
-        Ok(old) if new.cluster.is_some() && has_unknown_origin(&old) => {
-            (".unknown".to_owned(), "has no usable manifest")
-        }
         Ok(old) => match reason_to_preserve(&old, new) {
             Some(found) => found,
             None => return Ok(false),
@@ -63,7 +60,25 @@ fn has_unknown_origin(old: &BackupFile) -> bool {
 
 /// The suffix for the name of a backup that must be kept, and the reason.
 fn reason_to_preserve(old: &BackupFile, new: &Manifest) -> Option<(String, &'static str)> {
-    let manifest = old.manifest.as_ref().ok().filter(|_| !old.is_empty)?;
+    if new.cluster.is_some() && has_unknown_origin(old) {
+        return Some((".unknown".to_owned(), "has no usable manifest"));
+    }
+    if old.is_empty {
+        return None;
+    }
+    let manifest = old.manifest.as_ref().ok();
+    if let Some(reason) = manifest.and_then(|manifest| reason_in_log_position(manifest, new)) {
+        return Some(reason);
+    }
+    let is_marked = manifest.is_some_and(|manifest| manifest.damaged);
+    if new.damaged && !is_marked && old.bytes > 0 {
+        return Some((".before-damage".to_owned(), "is from before the report of damage"));
+    }
+    None
+}
+
+/// Like [`reason_to_preserve`], if the new backup does not continue the log of the old one.
+fn reason_in_log_position(manifest: &Manifest, new: &Manifest) -> Option<(String, &'static str)> {
     let cluster = manifest.cluster.as_deref()?;
     if manifest.cluster != new.cluster {
         return Some((preserved_name("", cluster), "is from a different cluster"));

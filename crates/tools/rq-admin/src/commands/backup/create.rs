@@ -291,6 +291,12 @@ async fn attempt(
         catalog::set_mode(&path, mode)?;
     }
     warn_about_plaintext(args, &path).await;
+    if manifest.damaged {
+        warn(
+            "the node reports that its database is damaged, so this backup may have wrong values. \
+             It is marked, and displaces no earlier backup. Follow: rqctl runbook damaged-file",
+        );
+    }
     if let Some(lag) = lag {
         warn(&lag);
     }
@@ -568,6 +574,7 @@ struct ServerMetadata {
     sha256: Option<String>,
     index: Option<u64>,
     cluster: Option<String>,
+    is_damaged: bool,
     node: String,
 }
 
@@ -578,6 +585,7 @@ impl ServerMetadata {
             sha256: header(headers::SHA256),
             index: header(headers::INDEX).and_then(|index| index.parse().ok()),
             cluster: header(headers::CLUSTER),
+            is_damaged: header(headers::DAMAGED).is_some(),
             node: header(headers::SERVED_BY).unwrap_or_else(|| copy.host().to_string()),
         }
     }
@@ -617,6 +625,7 @@ fn manifest(
         tables: args.tables.clone(),
         empty: Some(inspected.is_empty),
         successor: false,
+        damaged: metadata.is_damaged,
         tool: concat!("rqctl ", env!("CARGO_PKG_VERSION")).to_owned(),
     }
 }

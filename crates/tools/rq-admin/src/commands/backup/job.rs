@@ -3,6 +3,8 @@
 use std::{path::PathBuf, time::Duration};
 
 use jiff::Timestamp;
+use rq_api::status::Store;
+use rq_health::{Impairment, ImpairmentKind};
 use rq_terminal::failure::Failure;
 use tokio::time::timeout;
 
@@ -52,16 +54,25 @@ pub(super) async fn find_recent(
         // A backup that cannot be read is no reason to skip the next one.
         BackupFile::find(path).await.into_iter().collect()
     };
-    let of = |copy: &BackupFile| copy.valid_manifest().ok()?.cluster.clone();
+    let of = |copy: &BackupFile| copy.manifest.as_ref().ok()?.cluster.clone();
+    let store = if found.iter().any(|copy| of(copy).is_some()) {
+        store_status(context).await
+    } else {
+        None
+    };
     // If the cluster ID is unavailable, assume that any backup is from this cluster.
-    let cluster =
-        if found.iter().any(|copy| of(copy).is_some()) { cluster_id(context).await } else { None };
+    let cluster = store.as_ref().and_then(|store| store.cluster_id.clone());
+    // Pruning keeps every backup of a damaged database, so they must not be made at every run.
+    let is_damage = |impairment: &Impairment| impairment.kind == ImpairmentKind::Damaged;
+    let is_still_damaged =
+        store.is_some_and(|store| Impairment::list(&store).iter().any(is_damage));
     let all_are_empty = found.iter().all(|copy| copy.is_empty);
     let is_like = |copy: &BackupFile| {
         // An empty backup must not keep the next run from noticing that the data is missing, or is back.
         (all_are_empty || !copy.is_empty)
-            && copy.valid_manifest().is_ok_and(|manifest| {
-                manifest.tables == args.tables
+            && copy.manifest.as_ref().is_ok_and(|manifest| {
+                (copy.valid_manifest().is_ok() || (manifest.damaged && is_still_damaged))
+                    && manifest.tables == args.tables
                     && manifest.excluded == catalog::Exclusions::of(args)
                     && manifest.recipients == args.encrypt_to
             })
@@ -74,7 +85,7 @@ pub(super) async fn find_recent(
     }))
 }
 
-async fn cluster_id(context: &Context) -> Option<String> {
+async fn store_status(context: &Context) -> Option<Store> {
     let client = context.client().ok()?;
-    timeout(MEMBER_TIMEOUT, client.status()).await.ok()?.ok()?.store?.cluster_id
+    timeout(MEMBER_TIMEOUT, client.status()).await.ok()?.ok()?.store
 }

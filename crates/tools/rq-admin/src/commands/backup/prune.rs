@@ -215,6 +215,7 @@ mod tests {
             excluded: catalog::Exclusions::default(),
             empty: None,
             successor: false,
+            damaged: false,
             recipients: Vec::new(),
             replacement: None,
             tool: String::new(),
@@ -284,6 +285,25 @@ mod tests {
         assert_eq!(
             reasons(copies, [Some(1), None, None]),
             ["", "newest, last 1", "last 1", "no manifest"]
+        );
+    }
+
+    #[test]
+    fn backups_of_a_damaged_database_are_kept_but_not_counted() {
+        let copies = (1..=5).map(|day| {
+            let mut copy = copy(&format!("2026-01-0{day}T00:00"), &[], true);
+            copy.manifest.as_mut().unwrap().damaged = day > 3;
+            copy
+        });
+        assert_eq!(
+            reasons(copies.collect(), [Some(1), Some(2), None]),
+            [
+                "",
+                "daily 2026-01-02",
+                "newest, last 1, daily 2026-01-03",
+                "from a damaged database",
+                "from a damaged database"
+            ]
         );
     }
 
