@@ -127,9 +127,33 @@ fn compare(path: &str, name: &str, expected: &str) {
 fn codes() -> String {
     let items = rq_api::error::TABLE.iter().map(|entry| {
         let retryable = if entry.is_retryable { ", retryable" } else { "" };
-        list_item(&format!("`{}` ({}{retryable}): {}", entry.name, entry.status, entry.sentence))
+        let statuses = Vec::from_iter(entry.code.statuses().iter().map(u16::to_string)).join(", ");
+        list_item(&format!("`{}` ({statuses}{retryable}): {}", entry.name, entry.sentence))
     });
     items.collect()
+}
+
+/// The scripts of the HTTP API record real responses, as a status and then the header with the code.
+#[test]
+fn each_error_code_lists_the_statuses_of_its_recorded_responses() {
+    let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/http");
+    let directories = fs::read_dir(scripts).unwrap().map(|entry| entry.unwrap().path());
+    let files = directories.flat_map(fs::read_dir).flatten().map(|entry| entry.unwrap().path());
+    let mut responses = 0;
+    for file in files {
+        let script = fs::read(&file).unwrap_or_default();
+        let mut status = 0;
+        for line in String::from_utf8_lossy(&script).lines() {
+            status = line.get(..3).and_then(|start| start.parse().ok()).unwrap_or(status);
+            let Some(header) = line.strip_prefix("  x-rq-error: ") else { continue };
+            let (Some(code), _) = rq_api::error::read_header(header) else { continue };
+            let listed = code.statuses();
+            let is_listed = listed.contains(&status) || (status == 500 && listed.contains(&200));
+            assert!(is_listed, "{} has {code} with the status {status}", file.display());
+            responses += 1;
+        }
+    }
+    assert!(responses > 20, "{responses}");
 }
 
 /// Formats a Markdown list item, wrapped at 100 columns.

@@ -59,6 +59,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "rq-node",
         &[
+            "rq-api",
             "rq-compression",
             "rq-history",
             "rq-mount-protocol",

@@ -11,6 +11,7 @@ use rq_api::{
     results::{StatementResult, stream::ResultEnd},
 };
 use rq_client::{Effect, Statement};
+use rq_sql::sqlite_messages::is_constraint_violation;
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
@@ -194,7 +195,7 @@ fn fate_on_rqlite(results: &[StatementOutcome], statements: usize) -> Transactio
     match results.last().map(|result| &result.end) {
         // rqlite stops only when it rolls back.
         _ if results.len() < statements => TransactionFate::RolledBack,
-        Some(ResultEnd::Error { message, .. }) if message.contains("constraint failed") => {
+        Some(ResultEnd::Error { message, .. }) if is_constraint_violation(message) => {
             TransactionFate::RolledBack
         }
         // The response does not say whether the last statement failed to compile or failed to run.

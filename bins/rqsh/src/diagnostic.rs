@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use rq_api::error::Code;
 use rq_client::Error;
+use rq_sql::sqlite_messages::{is_corruption, is_foreign_key_violation, offending_token};
 use rq_sql::{
     classify::first_keyword,
     schema::AlterColumn,
@@ -48,11 +49,6 @@ const UNKNOWN: [(&str, ObjectKind); 6] = [
     ("no such function: ", ObjectKind::Function),
 ];
 
-/// Whether a message reports a syntax error, which does not depend on the database's contents.
-pub(crate) fn is_syntax_error(message: &str) -> bool {
-    near(message).is_some() || message == "incomplete input"
-}
-
 /// Returns the message with the offending line, a caret under the position, and the suggestions in `meant`. The text
 /// starts on `first_line` of its file.
 pub(crate) fn explain(
@@ -69,7 +65,7 @@ pub(crate) fn explain(
     if let Some(command) = text.lines().skip(1).find(|line| is_command(line.trim())) {
         let command = command.split_whitespace().next().unwrap_or_default();
         explained.push_str(&format!("\nThe statement before {command} is missing its ;"));
-    } else if near(message) == Some("\\") && text.to_lowercase().contains("\\g") {
+    } else if offending_token(message) == Some("\\") && text.to_lowercase().contains("\\g") {
         explained
             .push_str("\nIn a script, a statement ends with ; and \\x shows one value per line");
     } else if message.contains('\u{a0}') {
@@ -80,18 +76,20 @@ pub(crate) fn explain(
         explained.push_str(
             "\nThese are typographic quotes; SQL needs ' for a string and \" for an identifier",
         );
-    } else if near(message).is_some_and(|token| token.eq_ignore_ascii_case("to"))
+    } else if offending_token(message).is_some_and(|token| token.eq_ignore_ascii_case("to"))
         && AlterColumn::parse(text).is_some()
     {
         explained.push_str("\nThis needs rq 0.8.0 on every member, without -stay-compatible");
-    } else if message.contains("database disk image is malformed") {
+    } else if is_corruption(message) {
         explained.push_str("\nIf rqctl status reports damage, follow: rqctl runbook damaged-file");
     } else if let Some(hint) = dialect_hint(text, message) {
         // A similar name would be a worse suggestion.
         return format!("{explained}\n{hint}");
     } else if let Some(advice) = foreign(text) {
         explained.push_str(&format!("\nIn rqsh, use {advice}"));
-    } else if let Some(keyword) = near(message).and_then(|near| misspelt(&text[..place?], near)) {
+    } else if let Some(keyword) =
+        offending_token(message).and_then(|near| misspelt(&text[..place?], near))
+    {
         explained.push_str(&format!("\nDid you mean {keyword}?"));
     }
     if !meant.is_empty() {
@@ -127,7 +125,7 @@ pub(crate) fn request_failure(error: Error) -> Failure {
     }
     let Error::Refused { code, message, .. } = &error else { return error.into() };
     // rqlite reports a deferred constraint this way, when its COMMIT fails.
-    if code.is_none() && message == "FOREIGN KEY constraint failed" {
+    if code.is_none() && is_foreign_key_violation(message) {
         return Failure::new(
             Exit::Sql,
             format!("{message} at COMMIT\nThe transaction was rolled back"),
@@ -153,12 +151,6 @@ pub(crate) fn unknown(message: &str) -> Option<(&str, ObjectKind)> {
         return Some((column, ObjectKind::Column));
     }
     UNKNOWN.iter().find_map(|(words, missing)| Some((message.strip_prefix(words)?, *missing)))
-}
-
-/// Extracts the offending token from a syntax error.
-fn near(message: &str) -> Option<&str> {
-    let rest = message.strip_prefix("near \"").or(message.strip_prefix("unrecognized token: \""))?;
-    Some(rest.rsplit_once('"')?.0)
 }
 
 /// Finds the keyword that the user misspelt: either the offending token, or the word before it, which SQLite may have
@@ -204,7 +196,7 @@ fn dialect_hint(text: &str, message: &str) -> Option<String> {
         };
         return Some(format!("In SQLite, use {equivalent}"));
     }
-    near(message)?;
+    offending_token(message)?;
     let words: Vec<_> = tokens(text).filter(Token::is_significant).collect();
     let is = |at: usize, word: &str| words.get(at).is_some_and(|token| token.is_word(word));
     if is(0, "truncate") {
@@ -219,7 +211,7 @@ fn dialect_hint(text: &str, message: &str) -> Option<String> {
         return Some("A cluster has one database, and it always exists: create tables in it, or start another cluster".to_owned());
     }
     let has_now = (0..words.len()).any(|at| is(at, "default") && is(at + 1, "now"));
-    (has_now && near(message) == Some("("))
+    (has_now && offending_token(message) == Some("("))
         .then(|| "In SQLite, use DEFAULT CURRENT_TIMESTAMP, which is in UTC".to_owned())
 }
 
@@ -237,7 +229,7 @@ pub(crate) fn places(text: &str, message: &str) -> Vec<Range<usize>> {
             it.text == name || it.name().is_some_and(|it| it.eq_ignore_ascii_case(name))
         })
     };
-    let means = |at: &usize| match (unknown(message), near(message)) {
+    let means = |at: &usize| match (unknown(message), offending_token(message)) {
         // The token `a.b` matches neither `b` nor `c.b`, nor an error about `a`.
         (Some((named, _)), _) => {
             let owner = named.rsplit('.').nth(1);

@@ -1,6 +1,9 @@
 //! Handles what other programs write into their exports, when such a file runs as a script.
 
-use rq_sql::export::{creates_internal_table, is_missing_parent, name_after};
+use rq_sql::{
+    export::{creates_internal_table, name_after},
+    sqlite_messages::{is_missing_parent, is_reserved_name},
+};
 use rq_terminal::failure::{Exit, Failure};
 
 /// The last line of a dump during which `sqlite3` could not read everything.
@@ -21,7 +24,7 @@ pub(crate) fn judge_failure(statement: &str, mut failure: Failure) -> Result<(),
     let optional_table = name_after(statement, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]);
     let is_redundant = creates_internal_table(statement)
         || optional_table.is_some_and(|name| !name.starts_with("sqlite_"));
-    if is_redundant && failure.message.contains("reserved for internal use") {
+    if is_redundant && is_reserved_name(&failure.message) {
         return Ok(());
     }
     if is_missing_parent(&failure.message) {

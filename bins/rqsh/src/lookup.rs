@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rq_api::rqlite_messages;
 use rq_api::{
     error::{Code, Outcome},
     params::Level,
@@ -12,6 +13,7 @@ use rq_api::{
 };
 use rq_client::{Error, Statement};
 use rq_sql::classify::{Kind, kind};
+use rq_sql::sqlite_messages;
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
@@ -148,7 +150,7 @@ impl Shell {
             self.place(text, message),
             &names,
         );
-        if message == "FOREIGN KEY constraint failed" {
+        if sqlite_messages::is_foreign_key_violation(message) {
             explained.push_str(&self.schema.get().foreign_keys_of(text));
         }
         let exit = match code.and_then(Code::from_name) {
@@ -160,7 +162,7 @@ impl Shell {
                 explained.push_str(&format!("\n{}", code.entry().sentence));
                 Exit::OutcomeUnknown
             }
-            _ if message == "stale read" => Exit::NotReady,
+            _ if rqlite_messages::code_of(message) == Some(Code::StaleRead) => Exit::NotReady,
             _ => Exit::Sql,
         };
         diagnostic::with_page(Failure::new(exit, explained), code.and_then(Code::from_name))
@@ -170,7 +172,7 @@ impl Shell {
     /// occurs several times, a binary search over prefixes of the text finds the shortest one that has the error.
     fn place(&self, text: &str, message: &str) -> Option<usize> {
         let places = diagnostic::places(text, message);
-        if places.len() < 2 || !diagnostic::is_syntax_error(message) {
+        if places.len() < 2 || !sqlite_messages::is_syntax_error(message) {
             let is_certain = places.len() == 1 || !scope::has_subqueries(text);
             return places.first().filter(|_| is_certain).map(|place| place.start);
         }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rq_api::rqlite_messages;
 use rq_api::{
     error::Code,
     params::{Level, Params},
@@ -22,9 +23,6 @@ use crate::{
     sql::{self, StatementEffect},
     summary::Execution,
 };
-
-/// rqlite's error for a write sent to the read endpoint.
-const READ_ONLY_ERROR: &str = "attempt to change database via query operation";
 
 /// How long a follower waits for the leader's response to a write, unless `--timeout` is longer.
 /// The node's default would turn every long write into an unknown outcome.
@@ -47,7 +45,8 @@ impl Shell {
         let mut done = self.send(reads, &statements, self.params(level))?;
         let is_refused = |ended: &StatementOutcome| match &ended.end {
             ResultEnd::Error { message, code } => {
-                code.as_deref() == Some(Code::ReadOnly.name()) || message == READ_ONLY_ERROR
+                code.as_deref() == Some(Code::ReadOnly.name())
+                    || rqlite_messages::code_of(message) == Some(Code::ReadOnly)
             }
             _ => false,
         };

@@ -5,6 +5,7 @@
 use rq_api::{params::Level, results::stream::ResultEnd};
 use rq_client::Statement;
 use rq_sql::classify::{Kind, kind};
+use rq_sql::sqlite_messages;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::{Danger, warn},
@@ -111,7 +112,7 @@ impl Shell {
         let Some((message, code)) = self.refusal(plan, LOOKUP_TIMEOUT) else {
             return Ok(());
         };
-        if makes_tables && !diagnostic::is_syntax_error(&message) {
+        if makes_tables && !sqlite_messages::is_syntax_error(&message) {
             return Ok(());
         }
         let mut failure = self.statement_error(&statement.sql, &message, code.as_deref());

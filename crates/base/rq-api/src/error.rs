@@ -26,8 +26,8 @@ pub struct Entry {
     pub code: Code,
     /// Its stable name.
     pub name: &'static str,
-    /// The status of an HTTP response that fails with it as a whole. Failures of single statements,
-    /// and those the compatible API reports in a JSON body, come with 200.
+    /// The usual status of an HTTP response that fails with it; [`Code::statuses`] has all. Failures of
+    /// single statements, and those that the compatible API reports in a JSON body, come with 200.
     pub status: u16,
     /// What is known about the effect of the statement, or of the request that fails as a whole. If other statements of
     /// the request may remain in effect, less is known.
@@ -38,10 +38,10 @@ pub struct Entry {
     pub sentence: &'static str,
 }
 
-/// Makes [`Code`] and [`TABLE`] from one list: variant, name, status, outcome, whether retryable,
-/// sentence.
+/// Makes [`Code`] and [`TABLE`] from one list: variant, name, usual status, other statuses, outcome,
+/// whether retryable, sentence.
 macro_rules! codes {
-    ($($code:ident $name:literal $status:literal $outcome:ident $retryable:literal $sentence:literal)*) => {
+    ($($code:ident $name:literal $status:literal $([$($other:literal)*])? $outcome:ident $retryable:literal $sentence:literal)*) => {
         /// What kind of failure. [`Code::name`] is the stable name.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub enum Code {
@@ -59,6 +59,16 @@ macro_rules! codes {
                 sentence: $sentence,
             },)*
         ];
+
+        impl Code {
+            /// The statuses with which a response can have this code, the usual one first. Endpoints
+            /// that return no SQL results respond with 500 in place of 200.
+            pub fn statuses(self) -> &'static [u16] {
+                match self {
+                    $(Self::$code => &[$status $($(, $other)*)?],)*
+                }
+            }
+        }
     };
 }
 
@@ -69,15 +79,15 @@ codes! {
         "The statement would violate a constraint: UNIQUE, NOT NULL, CHECK, FOREIGN KEY, a RAISE, or a STRICT type."
     NotAuthorizedStatement "not_authorized_statement" 200 NotDone false
         "The statement is of a kind that is not allowed here: ATTACH, some PRAGMAs, internal tables."
-    ReadOnly "read_only" 200 NotDone false
+    ReadOnly "read_only" 200 [403] NotDone false
         "A write was sent to an endpoint that only reads. Use /db/execute or /db/request."
     BadParameters "bad_parameters" 200 NotDone false
         "The parameters do not match the statement: there are too few, or a name is invalid."
     BudgetExceeded "budget_exceeded" 200 NotDone false
-        "The statement would take more steps or add more pages than one request may. Split it, or raise the limit."
+        "The statement would take more steps or disk space than one request may. Split it, or raise the limit."
     ResultTooLarge "result_too_large" 200 Unknown false
         "The result has more rows or bytes than a response may hold. A write has still taken effect; only its result is missing."
-    QueryTimeout "query_timeout" 200 NotDone true
+    QueryTimeout "query_timeout" 200 [503] NotDone true
         "The read timed out."
     Cancelled "cancelled" 200 NotDone true
         "The read was cancelled: the client disconnected, or the read was blocking a checkpoint."
@@ -91,13 +101,13 @@ codes! {
         "SQLite reported another failure; its message says which."
     DisallowedPragma "disallowed_pragma" 200 NotDone false
         "A statement of the request asks for another file, a checkpoint, or another journal mode. The whole request is refused."
-    StoreNotOpen "store_not_open" 503 NotDone true
+    StoreNotOpen "store_not_open" 503 [200] NotDone true
         "The node is starting and has not opened its database yet."
-    StoreNotReady "store_not_ready" 503 NotDone true
+    StoreNotReady "store_not_ready" 503 [200] NotDone true
         "The node is open but not ready to serve yet."
-    LeaderNotFound "leader_not_found" 503 NotDone true
+    LeaderNotFound "leader_not_found" 503 [500] NotDone true
         "The node knows no leader: an election is in progress, or a majority is not reachable."
-    NotLeader "not_leader" 503 NotDone true
+    NotLeader "not_leader" 200 [409] NotDone true
         "The node that had to run the request is no longer the leader."
     StaleRead "stale_read" 200 NotDone true
         "The data of this node is older than the read allows."
@@ -109,33 +119,33 @@ codes! {
         "The queue of writes is full. Wait as long as Retry-After says."
     QueueTimeout "queue_timeout" 408 Unknown false
         "A queued write was not processed within the client's timeout. It is still queued and may yet be done."
-    BodyTooLarge "body_too_large" 413 NotDone false
+    BodyTooLarge "body_too_large" 413 [400] NotDone false
         "The body of the request has more bytes, statements or parameters than allowed. Split it."
     HeadersTooLarge "headers_too_large" 431 NotDone false
         "The request line or the headers are too long. Send the statement in the body."
-    InvalidRequest "invalid_request" 400 NotDone false
-        "The request is malformed: its query string, its body, or a parameter."
-    Unauthorized "unauthorized" 401 NotDone false
+    InvalidRequest "invalid_request" 400 [200 403 409 503] NotDone false
+        "The request is malformed, or with status 409, conflicts with the state of the cluster."
+    Unauthorized "unauthorized" 401 [403] NotDone false
         "The credentials are missing or wrong, or do not permit this."
     NotFound "not_found" 404 NotDone false
         "There is no endpoint at this path."
     MethodNotAllowed "method_not_allowed" 405 NotDone false
         "This path does not accept this method."
-    NotImplemented "not_implemented" 501 NotDone false
+    NotImplemented "not_implemented" 501 [200] NotDone false
         "This version does not support the operation."
     ShuttingDown "shutting_down" 503 NotDone true
         "The node is stopping. Send the request to another."
-    TimeoutBeforeProposal "timeout_before_proposal" 503 NotDone true
+    TimeoutBeforeProposal "timeout_before_proposal" 503 [200 408] NotDone true
         "The request timed out in the queue and was dropped before it was proposed."
-    OutcomeUnknown "outcome_unknown" 503 Unknown false
+    OutcomeUnknown "outcome_unknown" 200 [503] Unknown false
         "The write was proposed, but its outcome is unknown: leadership or the connection was lost. Check with a read at level strong before retrying it."
-    ForwardFailed "forward_failed" 503 NotDone true
+    ForwardFailed "forward_failed" 200 NotDone true
         "The request could not be forwarded to the leader; nothing of it was sent."
-    Membership "membership" 500 NotDone false
+    Membership "membership" 500 [409 421] NotDone false
         "The membership of the cluster cannot be changed in this way; the message says why."
     NotArchived "not_archived" 202 Unknown false
         "The write is done, but it was not in the archive within the client's timeout. Do not repeat it."
-    Internal "internal" 500 Unknown false
+    Internal "internal" 500 [200 503] Unknown false
         "Internal error. See the node's log for details."
 }
 
@@ -205,12 +215,12 @@ impl From<ErrorKind> for Code {
             ErrorKind::NotAuthorized => Self::NotAuthorizedStatement,
             ErrorKind::ReadOnly => Self::ReadOnly,
             ErrorKind::Parameters => Self::BadParameters,
-            ErrorKind::Budget => Self::BudgetExceeded,
+            ErrorKind::Budget | ErrorKind::StepLimit => Self::BudgetExceeded,
             ErrorKind::ResultTooLarge => Self::ResultTooLarge,
             ErrorKind::Timeout => Self::QueryTimeout,
             ErrorKind::Cancelled => Self::Cancelled,
             ErrorKind::Value => Self::ValueNotRepresentable,
-            ErrorKind::Transaction => Self::TransactionMisuse,
+            ErrorKind::Transaction | ErrorKind::LockHoldLimit => Self::TransactionMisuse,
             ErrorKind::TooBig => Self::TooBig,
             ErrorKind::Other => Self::SqliteFailure,
         }

@@ -30,6 +30,8 @@ pub const EXPORT: &str = "x-rq-export";
 pub const NODE: &str = "x-rq-node";
 /// Has the value 1 if the node has tried to relay the request to another member, and has failed.
 pub const RELAY_FAILED: &str = "x-rq-relay-failed";
+/// Has the value 1 in the response of `/readyz` if the node was removed from its cluster.
+pub const REMOVED: &str = "x-rq-removed";
 /// In the refusal of a request for another [`CLUSTER`]: that cluster's ID, if the node's cluster was recovered from it.
 pub const RECOVERED_FROM: &str = "x-rq-recovered-from";
 /// A random number by which a client can cancel its own running write.

@@ -33,5 +33,6 @@ pub mod status;
 pub mod abort_notice;
 pub mod error;
 pub mod messages;
+pub mod rqlite_messages;
 
 pub use rq_text::duration;

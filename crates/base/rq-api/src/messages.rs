@@ -1,8 +1,8 @@
-//! Errors that have no code of their own, each with the recognizer of its text.
-//!
-//! Released versions send and expect the same phrases, so those must not change.
+//! Errors that released versions recognize by their text, which therefore must not change.
 
 use std::fmt;
+
+use rq_text::older_releases;
 
 use crate::{error::RELAY_FAILURE, status::REMOVED};
 
@@ -17,7 +17,7 @@ impl RelayFailure<'_> {
     /// Whether `message` reports such a failure. Needed only for nodes before 0.8, which do not
     /// send [`RELAY_FAILED`](crate::headers::RELAY_FAILED).
     pub fn matches(message: &str) -> bool {
-        message.starts_with(RELAY_FAILURE)
+        older_releases::is_relay_failure(message)
     }
 }
 
@@ -35,9 +35,10 @@ pub struct Removal<'a> {
 }
 
 impl Removal<'_> {
-    /// Whether a line of `/readyz` reports a removal.
+    /// Whether a line of `/readyz` reports a removal. Needed only for nodes before 0.10, which do
+    /// not send [`REMOVED`](crate::headers::REMOVED).
     pub fn matches(line: &str) -> bool {
-        line.contains(REMOVED)
+        older_releases::is_removal(line)
     }
 }
 
@@ -57,17 +58,15 @@ impl fmt::Display for Removal<'_> {
 pub struct UnknownParameter<'a>(pub &'a str);
 
 impl UnknownParameter<'_> {
-    const PREFIX: &'static str = "unknown parameter";
-
     /// Whether `message` rejects a parameter of the URL or, in serde's words, a field of the body.
     pub fn matches(message: &str) -> bool {
-        message.contains(Self::PREFIX) || message.contains("unknown field")
+        older_releases::is_unknown_parameter(message)
     }
 }
 
 impl fmt::Display for UnknownParameter<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {:?}", Self::PREFIX, self.0)
+        write!(f, "unknown parameter {:?}", self.0)
     }
 }
 

@@ -428,8 +428,14 @@ impl Client {
     /// Whether the host reports that it was removed from its cluster.
     async fn was_removed(&self, timeout: Duration) -> bool {
         let params = Params { timeout: timeout.into(), ..Params::default() };
-        let readiness = self.is_ready(&params).await;
-        readiness.is_ok_and(|it| it.checks.last().is_some_and(|check| Removal::matches(check)))
+        let Ok(response) = self.send(Request::get(target(paths::READYZ, &params))).await else {
+            return false;
+        };
+        if response.headers().contains_key(rq_api::headers::REMOVED) {
+            return true;
+        }
+        let body = response.bytes().await.unwrap_or_default();
+        String::from_utf8_lossy(&body).lines().last().is_some_and(Removal::matches)
     }
 
     /// Returns the leader.

@@ -8,6 +8,7 @@ use reqwest::{
     header::{CONTENT_TYPE, HeaderMap},
 };
 use rq_api::error::{Code, Outcome, read_header};
+use rq_api::rqlite_messages;
 use rq_api::{abort_notice, headers};
 use tokio::time::{Instant, timeout_at};
 
@@ -254,29 +255,11 @@ pub(crate) fn refusal(
     message: String,
 ) -> Error {
     let (code, outcome) = named.unwrap_or_else(|| {
-        let code = code_of(&message);
+        let code = rqlite_messages::code_of(&message);
         // Use the code's outcome if there is a code. Otherwise only reads and 4xx are known to have had no effect.
         let is_known = effect == Effect::Read || (400..500).contains(&status);
         let unnamed = if is_known { Outcome::NotDone } else { Outcome::Unknown };
         (code, code.map_or(unnamed, Code::outcome))
     });
     Error::Refused { host: host.to_string(), status, code, outcome, message }
-}
-
-/// Infers the error code from a message of rqlite, which sends no codes.
-fn code_of(message: &str) -> Option<Code> {
-    let words = [
-        ("store not open", Code::StoreNotOpen),
-        ("store not ready", Code::StoreNotReady),
-        ("leader not found", Code::LeaderNotFound),
-        ("not leader", Code::NotLeader),
-        ("stale read", Code::StaleRead),
-        ("disallowed pragma", Code::DisallowedPragma),
-        ("timed out enqueuing operation", Code::TimeoutBeforeProposal),
-        ("leadership lost while committing log", Code::OutcomeUnknown),
-    ];
-    if message.starts_with("stepdown: ") {
-        return Some(Code::Membership);
-    }
-    words.into_iter().find(|(text, _)| *text == message).map(|(_, code)| code)
 }

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use crate::{
     Impairment, ImpairmentKind,
     store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
+    warnings::ReportedWarning,
 };
 
 /// The members of a cluster.
@@ -72,7 +73,7 @@ pub struct MemberStatus {
     /// The problems it reports.
     pub impairments: Vec<Impairment>,
     /// Configuration warnings for the operator.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<ReportedWarning>,
     /// Its whole `/status`, for the settings that are only compared.
     pub document: Value,
 }
@@ -299,7 +300,7 @@ impl Member {
             data["last_verified_at"] = json!(state.verified_at.map(|at| at.to_string()));
             data["troubles"] =
                 state.impairments.iter().map(|impairment| impairment.message.as_str()).collect();
-            data["warnings"] = json!(state.warnings);
+            data["warnings"] = state.warnings.iter().map(|warning| json!(warning.text)).collect();
         }
         data
     }
@@ -401,7 +402,11 @@ impl MemberStatus {
             }),
             follows: followed.map(|followed| (followed.url, followed.txid)),
             impairments,
-            warnings: [status.http.warnings, mux.warnings].concat(),
+            warnings: [
+                ReportedWarning::read_all(status.http.warnings, &status.http.other),
+                ReportedWarning::read_all(mux.warnings, &mux.other),
+            ]
+            .concat(),
             document,
         }
     }

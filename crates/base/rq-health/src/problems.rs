@@ -263,12 +263,14 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
     let mut warned = BTreeMap::<_, Vec<_>>::new();
     for member in &cluster.members {
         for warning in member.state.iter().flat_map(|state| &state.warnings) {
-            warned.entry(warning).or_default().push(member.node.id.as_str());
+            warned
+                .entry((&warning.text, warning.check()))
+                .or_default()
+                .push(member.node.id.as_str());
         }
     }
-    let warned = warned.into_iter().map(|(warning, nodes)| {
+    let warned = warned.into_iter().map(|((warning, check), nodes)| {
         let what = format!("{warning} (on {})", nodes.join(", "));
-        let check = crate::warnings::check(warning);
         Problem::new(what, "see these flags in man rqd").rated(check, Severity::Warning)
     });
     warned.collect()

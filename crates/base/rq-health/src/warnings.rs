@@ -1,13 +1,18 @@
-//! The configuration warnings of a node, which `/status` has only as text.
+//! The configuration warnings of a node, and their kinds.
 //!
-//! Released versions send and expect the phrases that identify a kind, so those must not change.
+//! Released tools recognize a kind by phrases in the text, so those must not change.
 
 use std::fmt;
 
+use rq_text::older_releases;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
 use crate::Check;
 
+/// The key in `/status` beside a list of warnings, under which their kinds are listed.
+const KINDS_KEY: &str = "warning_kinds";
 const OPEN_ADDRESS: &str = "anybody who can reach this address";
-const NO_PASSWORD: &str = "has no password: anyone can log in as that user";
 
 /// A setting that an operator may have overlooked.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +40,10 @@ impl fmt::Display for Warning<'_> {
                 "{OPEN_ADDRESS} can impersonate a node of the cluster: neither -node-verify-client \
                  nor -cluster-secret-file is set"
             ),
-            Self::NoPassword(user) => write!(f, "user {user:?} of the -auth file {NO_PASSWORD}"),
+            Self::NoPassword(user) => write!(
+                f,
+                "user {user:?} of the -auth file has no password: anyone can log in as that user"
+            ),
             Self::CertificateNotLoaded(reason) => write!(
                 f,
                 "the changed certificate files could not be loaded; fix them before the next \
@@ -51,36 +59,76 @@ impl fmt::Display for Warning<'_> {
 }
 
 /// The subject of a [`Warning`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum WarningKind {
     /// A port without authentication.
     OpenAddress,
-    /// A user without a password.
-    NoPassword,
     /// A certificate.
     Certificate,
+    /// A user without a password, or a kind that only a later release knows.
+    #[serde(other)]
+    Other,
 }
 
-impl WarningKind {
-    /// Recognizes the text of a warning.
-    pub fn of(text: &str) -> Option<Self> {
-        if text.starts_with(OPEN_ADDRESS) {
-            Some(Self::OpenAddress)
-        } else if text.ends_with(NO_PASSWORD) {
-            Some(Self::NoPassword)
-        } else if text.contains("certificate") {
-            Some(Self::Certificate)
-        } else {
-            None
+impl Warning<'_> {
+    /// The warning as a node reports it.
+    pub fn report(self) -> ReportedWarning {
+        let kind = match self {
+            Self::OpenApi | Self::OpenInternode => WarningKind::OpenAddress,
+            Self::NoPassword(_) => WarningKind::Other,
+            Self::CertificateNotLoaded(_) | Self::CertificateRefused(_) => WarningKind::Certificate,
+        };
+        ReportedWarning { kind, text: self.to_string() }
+    }
+}
+
+/// A warning in the status of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReportedWarning {
+    /// The subject.
+    pub kind: WarningKind,
+    /// The message.
+    pub text: String,
+}
+
+impl ReportedWarning {
+    /// Returns the texts for a part of `/status`, and adds the kinds to that part's `other` keys.
+    pub fn write_all(warnings: Vec<Self>, other: &mut Map<String, Value>) -> Vec<String> {
+        if !warnings.is_empty() {
+            let kinds = warnings.iter().map(|warning| serde_json::json!(warning.kind));
+            other.insert(KINDS_KEY.to_owned(), kinds.collect());
+        }
+        warnings.into_iter().map(|warning| warning.text).collect()
+    }
+
+    /// The inverse of [`Self::write_all`].
+    pub(crate) fn read_all(texts: Vec<String>, other: &Map<String, Value>) -> Vec<Self> {
+        let kinds = other.get(KINDS_KEY).and_then(|kinds| Vec::deserialize(kinds).ok());
+        let mut kinds = kinds.unwrap_or_default().into_iter();
+        let read = |text: String| Self {
+            kind: kinds.next().unwrap_or_else(|| kind_of_older_node(&text)),
+            text,
+        };
+        texts.into_iter().map(read).collect()
+    }
+
+    /// The check that reports the warning.
+    pub fn check(&self) -> Check {
+        match self.kind {
+            WarningKind::Certificate => Check::Certificates,
+            WarningKind::OpenAddress | WarningKind::Other => Check::Auth,
         }
     }
 }
 
-/// The check that reports a warning.
-pub fn check(warning: &str) -> Check {
-    match WarningKind::of(warning) {
-        Some(WarningKind::Certificate) => Check::Certificates,
-        Some(WarningKind::OpenAddress | WarningKind::NoPassword) | None => Check::Auth,
+fn kind_of_older_node(text: &str) -> WarningKind {
+    if older_releases::is_open_address_warning(text) {
+        WarningKind::OpenAddress
+    } else if older_releases::is_certificate_warning(text) {
+        WarningKind::Certificate
+    } else {
+        WarningKind::Other
     }
 }
 
@@ -93,13 +141,19 @@ mod tests {
         for (warning, kind) in [
             (Warning::OpenApi, WarningKind::OpenAddress),
             (Warning::OpenInternode, WarningKind::OpenAddress),
-            (Warning::NoPassword("certificate-bot"), WarningKind::NoPassword),
+            (Warning::NoPassword("certificate-bot"), WarningKind::Other),
             (Warning::CertificateNotLoaded("no key"), WarningKind::Certificate),
             (Warning::CertificateRefused("expired"), WarningKind::Certificate),
         ] {
-            let text = warning.to_string();
-            assert_eq!(WarningKind::of(&text), Some(kind), "{text}");
-            assert_eq!(check(&text) == Check::Certificates, kind == WarningKind::Certificate);
+            let reported = vec![warning.report()];
+            assert_eq!(reported[0].kind, kind);
+            let mut other = Map::new();
+            let texts = ReportedWarning::write_all(reported.clone(), &mut other);
+            assert_eq!(ReportedWarning::read_all(texts, &Map::new()), reported, "an older node");
+            assert_eq!(
+                ReportedWarning::read_all(vec!["reworded".to_owned()], &other)[0].kind,
+                kind
+            );
         }
     }
 }

@@ -299,6 +299,10 @@ pub enum UndoOutcome {
 pub struct Refusal {
     /// The cause.
     pub message: String,
+    /// If the obstacle is in the chosen writes, and not in the other options of the request: the
+    /// message without the name of the refused write. Releases before 0.10.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<String>,
     /// The log index before the write, if a restore to it would help.
     pub restore_index: Option<u64>,
     /// The tables to restore; empty if they are unknown.
@@ -308,30 +312,19 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// Separates the subject of a message from its cause, also in the responses of version 0.6.0.
-    const BEFORE_CAUSE: &str = " cannot be undone, because ";
-
-    /// The message for a write or a migration that has an obstacle.
-    pub fn describe(subject: &str, obstacle: &str) -> String {
-        format!("{subject}{}it {obstacle}", Self::BEFORE_CAUSE)
+    /// The refusal of a write or a migration that has an obstacle. Released tools parse this wording.
+    pub fn of_obstacle(subject: &str, obstacle: &str) -> Self {
+        let message = format!("{subject} cannot be undone, because it {obstacle}");
+        Self { obstacle: Some(format!("it {obstacle}")), ..message.into() }
     }
 
-    /// The message for writes that are only a part of a table's rebuild.
-    pub fn describe_partial_rebuild(table: &str, writes: &str) -> String {
-        format!(
+    /// The refusal of writes that are only a part of a table's rebuild.
+    pub fn of_partial_rebuild(table: &str, writes: &str) -> Self {
+        let message = format!(
             "a part of a completed rebuild cannot be undone: the rebuild of {table} consists of \
              the writes {writes}"
-        )
-    }
-
-    /// Whether the obstacle is in the chosen writes, and not in the other options of the request.
-    pub fn is_irreversible(&self) -> bool {
-        self.message.contains("cannot be undone")
-    }
-
-    /// The message without the name of the refused write.
-    pub fn cause(&self) -> &str {
-        self.message.split_once(Self::BEFORE_CAUSE).map_or(&self.message, |(_, cause)| cause)
+        );
+        Self { obstacle: Some(message.clone()), ..message.into() }
     }
 }
 
@@ -539,19 +532,4 @@ pub fn key_text(key: &RowKey<'_>) -> String {
     };
     let parts = key.iter().map(|(_, value)| part(*value));
     parts.reduce(|text, next| text + "," + &next).unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_refusal_of_the_writes_themselves_is_recognized() {
-        let refusal = |message| Refusal { message, ..Refusal::default() };
-        let obstacle = refusal(Refusal::describe("write 5.1", "is too large"));
-        assert!(obstacle.is_irreversible());
-        assert_eq!(obstacle.cause(), "it is too large");
-        assert!(refusal(Refusal::describe_partial_rebuild("users", "5.1, 6.1")).is_irreversible());
-        assert!(!refusal("the name is reserved".to_owned()).is_irreversible());
-    }
 }

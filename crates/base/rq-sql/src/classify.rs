@@ -195,12 +195,21 @@ pub fn kind(sql: &str) -> Kind<'_> {
     recognised.filter(|_| reader.is_at_end()).unwrap_or(Kind::Other)
 }
 
+/// Why a text is refused as a whole.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// A statement asks for another file.
+    OtherFile(&'static str),
+    /// A PRAGMA asks for another journal mode, or for a checkpoint.
+    Pragma(&'static str),
+}
+
 /// Why a text is refused as a whole, before any of it runs: a statement in it asks for other files (ATTACH, DETACH, VACUUM
 /// INTO), for another `journal_mode` than WAL, or for a checkpoint.
 ///
 /// Decided by tokens: white space, comments, quotes, a schema, EXPLAIN, the form with parentheses
 /// and the position in the text make no difference.
-pub fn refusal(sql: &str) -> Option<&'static str> {
+pub fn refusal(sql: &str) -> Option<Refusal> {
     if !may_be_refused(sql) {
         return None;
     }
@@ -210,12 +219,12 @@ pub fn refusal(sql: &str) -> Option<&'static str> {
             reader.take_word("plan");
         }
         let found = if reader.take_word("pragma") {
-            reader.refused_pragma()
+            reader.refused_pragma().map(Refusal::Pragma)
         } else if reader.take_word("attach") || reader.take_word("detach") {
-            Some(NO_OTHER_FILES)
+            Some(Refusal::OtherFile(NO_OTHER_FILES))
         } else if reader.take_word("vacuum") {
             (reader.take_word("into") || (reader.name().is_some() && reader.take_word("into")))
-                .then_some(NO_COPIES)
+                .then_some(Refusal::OtherFile(NO_COPIES))
         } else {
             None
         };

@@ -68,13 +68,6 @@ pub fn has_keyword(text: &str, keyword: &str) -> bool {
     tokens(text).any(|token| token.is_word(keyword))
 }
 
-/// Whether SQLite's error may only mean that a child row precedes its parent row, table or unique index.
-pub fn is_missing_parent(message: &str) -> bool {
-    ["FOREIGN KEY constraint failed", "no such table: main.", "foreign key mismatch"]
-        .iter()
-        .any(|cause| message.contains(cause))
-}
-
 /// The name that follows these keywords at the start of a statement, in lower case and without its schema.
 pub fn name_after(statement: &str, keywords: &[&str]) -> Option<String> {
     let mut tokens = tokens(statement).filter(Token::is_significant);

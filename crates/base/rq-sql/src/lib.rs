@@ -34,6 +34,7 @@ pub mod literal;
 pub mod messages;
 pub mod schema;
 pub mod split;
+pub mod sqlite_messages;
 
 pub mod tables;
 

@@ -1,25 +1,16 @@
-//! Messages about statements that reach another process only as text, each with its recognizer.
-//!
-//! Released versions send and expect the same prefixes, so those must not change.
+//! Messages about statements that released versions recognize by their text, which therefore must not change.
 
 use std::fmt;
+
+use crate::ErrorKind;
 
 /// The refusal of a statement, for this reason. The text begins like SQLite's own refusals.
 #[derive(Clone, Copy, Debug)]
 pub struct NotAuthorized<'a>(pub &'a str);
 
-impl NotAuthorized<'_> {
-    const PREFIX: &'static str = "not authorized";
-
-    /// Whether `message` is such a refusal.
-    pub fn matches(message: &str) -> bool {
-        message.starts_with(Self::PREFIX)
-    }
-}
-
 impl fmt::Display for NotAuthorized<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", Self::PREFIX, self.0)
+        write!(f, "not authorized: {}", self.0)
     }
 }
 
@@ -27,19 +18,13 @@ impl fmt::Display for NotAuthorized<'_> {
 #[derive(Clone, Copy, Debug)]
 pub struct StepsExceeded(pub u64);
 
-impl StepsExceeded {
-    const PREFIX: &'static str = "statement stopped: its request needs more than ";
-    const SUFFIX: &'static str = " steps, the limit of one request's work";
-
-    /// Whether `message` includes this error.
-    pub fn matches(message: &str) -> bool {
-        message.contains(Self::PREFIX) && message.contains(Self::SUFFIX)
-    }
-}
-
 impl fmt::Display for StepsExceeded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}{}", Self::PREFIX, self.0, Self::SUFFIX)
+        write!(
+            f,
+            "statement stopped: its request needs more than {} steps, the limit of one request's work",
+            self.0
+        )
     }
 }
 
@@ -54,15 +39,6 @@ pub struct SpaceExceeded<'a> {
     pub budget: u64,
 }
 
-impl SpaceExceeded<'_> {
-    const PREFIX: &'static str = "database or disk is full: the request would write more than ";
-
-    /// Whether `message` includes this error.
-    pub fn matches(message: &str) -> bool {
-        message.contains(Self::PREFIX)
-    }
-}
-
 impl fmt::Display for SpaceExceeded<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let size = |bytes: u64| match bytes {
@@ -71,8 +47,8 @@ impl fmt::Display for SpaceExceeded<'_> {
         };
         write!(
             f,
-            "{}{}, its limit while node {} has {} free; split it, for example with rqctl batch",
-            Self::PREFIX,
+            "database or disk is full: the request would write more than {}, its limit while node {} \
+             has {} free; split it, for example with rqctl batch",
             size(self.budget),
             self.node,
             size(self.free)
@@ -89,18 +65,14 @@ impl<'a> LoggedError<'a> {
     pub const WRITE_STEPS: &'static str = "limit_write_steps";
     /// The code of a transaction that has exceeded `-limit-lock-hold`.
     pub const LOCK_HOLD: &'static str = "limit_lock_hold";
-    const OTHER: &'static str = "other";
     const PREFIX: &'static str = "statement failed: ";
 
-    /// The code that the node logs in the field `code`. Readers rely on that field, because the
-    /// wording of another release may differ.
-    pub fn code(self) -> &'static str {
-        if StepsExceeded::matches(self.0) {
-            Self::WRITE_STEPS
-        } else if self.0.contains("(-limit-lock-hold)") {
-            Self::LOCK_HOLD
-        } else {
-            Self::OTHER
+    /// The code that the node logs in the field `code` for an error of this kind.
+    pub fn code(kind: ErrorKind) -> &'static str {
+        match kind {
+            ErrorKind::StepLimit => Self::WRITE_STEPS,
+            ErrorKind::LockHoldLimit => Self::LOCK_HOLD,
+            _ => "other",
         }
     }
 
@@ -119,15 +91,6 @@ impl fmt::Display for LoggedError<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::classify::refusal;
-
-    #[test]
-    fn unauthorized_statements_differ_from_disallowed_pragmas() {
-        assert!(NotAuthorized::matches(&NotAuthorized("a reason").to_string()));
-        assert!(NotAuthorized::matches(refusal("ATTACH 'a' AS a").unwrap()));
-        assert!(NotAuthorized::matches(refusal("VACUUM INTO 'a'").unwrap()));
-        assert!(!NotAuthorized::matches(refusal("PRAGMA journal_mode = DELETE").unwrap()));
-    }
 
     #[test]
     fn a_logged_error_is_read_back() {

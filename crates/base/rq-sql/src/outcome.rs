@@ -84,6 +84,8 @@ pub enum ErrorKind {
     Parameters,
     /// The statement used more VM steps or added more pages than its request may.
     Budget,
+    /// Like [`Self::Budget`], for a running statement that `-limit-write-steps` has stopped.
+    StepLimit,
     /// The result has more rows or bytes than allowed. A write's effect remains.
     ResultTooLarge,
     /// A read timed out.
@@ -94,6 +96,8 @@ pub enum ErrorKind {
     Value,
     /// BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE out of place.
     Transaction,
+    /// The transaction was rolled back, because it has exceeded `-limit-lock-hold`.
+    LockHoldLimit,
     /// Text, value or expression beyond a limit of SQLite (`SQLITE_TOOBIG` and the like).
     TooBig,
     /// Anything else SQLite reported.
@@ -101,6 +105,11 @@ pub enum ErrorKind {
 }
 
 impl ErrorKind {
+    /// Whether the statement has exceeded any budget of its request.
+    pub fn is_budget(self) -> bool {
+        matches!(self, Self::Budget | Self::StepLimit)
+    }
+
     /// Whether a statement that failed in this way may still have had an effect.
     pub fn may_keep_effect(self) -> bool {
         matches!(self, Self::ConstraintKept | Self::ResultTooLarge | Self::Value)

@@ -4,7 +4,8 @@
 //! - [`json`] reads configuration files by the rules of Go's `encoding/json`.
 //! - [`duration`] parses and prints durations in Go's notation.
 //! - [`size`] parses sizes with units.
-//! - [`peer`] and [`recover`] write and recognize what nodes report only as text.
+//! - [`peer`] and [`recover`] define what nodes report about peers and failing entries.
+//! - [`older_releases`] recognizes the errors that earlier releases sent without a code.
 //! - [`expand()`] replaces references to environment variables.
 //! - [`without_credentials`] redacts secrets before text is logged or displayed.
 
@@ -12,6 +13,7 @@ mod credentials;
 pub mod duration;
 mod expand;
 pub mod json;
+pub mod older_releases;
 pub mod peer;
 pub mod recover;
 pub mod size;

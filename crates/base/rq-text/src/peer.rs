@@ -2,7 +2,7 @@
 //!
 //! A [`PeerFailure`] reaches other nodes and the tools as a text and the codes of its kinds.
 //! Releases before 0.8.0 send no codes, and recognize a kind by phrases in the text. Those phrases
-//! must therefore not change, and they are matched here only if the codes are missing.
+//! must therefore not change, and they are matched only if the codes are missing.
 
 /// An error's text for people, and its kinds for programs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error)]
@@ -248,36 +248,6 @@ const CODES: &[(PeerErrorKind, &str)] = &[
     (PeerErrorKind::Tls, "tls"),
     (PeerErrorKind::ConnectionRefused, "connection_refused"),
 ];
-
-impl PeerErrorKind {
-    /// Whether the `message` of a release before 0.8.0 reports or quotes an error of this kind.
-    pub fn is_in(self, message: &str) -> bool {
-        let phrases: &[&str] = match self {
-            Self::OutdatedData => &["lost entries", "diverged"],
-            Self::DiskFull => &["disk is full"],
-            Self::RaftStopped => &["Raft is not running on that node"],
-            Self::ForeignData => &["holds data of cluster"],
-            Self::WrongRaftId => &["is for Raft ID"],
-            Self::Version => &["apply rules", "protocol versions"],
-            Self::OtherNode => &[" answers as node "],
-            Self::OtherCluster => &[" answers as a node of cluster "],
-            Self::Successor => &[", which was recovered from this cluster"],
-            Self::Predecessor => &[", from which this cluster was recovered"],
-            Self::EarlierRefusal => &["; at its last contact with the leader: "],
-            Self::Starting => &["still starting"],
-            Self::NotOpen => &["not open"],
-            Self::Rejected => &["the peer rejected this node"],
-            Self::ForeignProtocol => &["serves HTTP", "internode protocol"],
-            Self::Secret => &["cluster secret"],
-            Self::Dns => &["cannot resolve", "has no address"],
-            Self::Overloaded => &["too many"],
-            Self::Clock => &["'s clock", "check the clocks", "CertificateExpired"],
-            Self::Tls => &["certificate", "TLS"],
-            Self::ConnectionRefused => &["refused"],
-        };
-        phrases.iter().any(|phrase| message.contains(phrase))
-    }
-}
 
 #[cfg(test)]
 mod tests {

@@ -284,13 +284,21 @@ pub struct RequestOutcome {
     /// One element for each statement string that was run or refused, in order.
     pub results: Vec<TimedOutcome>,
     /// A failure of the request as a whole; `results` is then empty.
-    pub error: Option<String>,
+    pub error: Option<SqlError>,
     /// Whether this request ended the transaction of the whole entry (`OR ROLLBACK`, `RAISE(ROLLBACK)`, a budget
     /// exceeded). The leader should then put similar requests into entries of their own.
     pub disruptive: bool,
     /// Whether the request was not run, because the entry had used up its budget of disk space.
     /// The leader proposes such a request again.
     pub is_deferred: bool,
+}
+
+impl RequestOutcome {
+    /// The outcome of a request that has failed as a whole.
+    pub fn failure(kind: ErrorKind, message: impl Into<String>) -> Self {
+        let error = SqlError { kind, message: message.into(), origin: Origin::Write };
+        Self { error: Some(error), ..Self::default() }
+    }
 }
 
 /// An outcome and how long it took on this node. The duration is not part of the replicated state.
@@ -346,11 +354,14 @@ impl TimedOutcome {
             ErrorKind::NotAuthorized => ffi::SQLITE_AUTH,
             ErrorKind::ReadOnly => ffi::SQLITE_READONLY,
             ErrorKind::Parameters => ffi::SQLITE_RANGE,
-            ErrorKind::Budget => ffi::SQLITE_FULL,
+            ErrorKind::Budget | ErrorKind::StepLimit => ffi::SQLITE_FULL,
             ErrorKind::ResultTooLarge | ErrorKind::TooBig => ffi::SQLITE_TOOBIG,
             ErrorKind::Timeout | ErrorKind::Cancelled => ffi::SQLITE_INTERRUPT,
             ErrorKind::Value => ffi::SQLITE_MISMATCH,
-            ErrorKind::Sql | ErrorKind::Transaction | ErrorKind::Other => ffi::SQLITE_ERROR,
+            ErrorKind::Sql
+            | ErrorKind::Transaction
+            | ErrorKind::LockHoldLimit
+            | ErrorKind::Other => ffi::SQLITE_ERROR,
         }
     }
 }

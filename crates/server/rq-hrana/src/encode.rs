@@ -100,7 +100,7 @@ impl Json {
     pub(crate) fn failure(&mut self, failure: &HranaError) -> &mut Self {
         // `rqctl rehearse` reads this message.
         let logged = LoggedError(&failure.message);
-        tracing::debug!(component = "http", code = logged.code(), "{logged}");
+        tracing::debug!(component = "http", code = LoggedError::code(failure.kind), "{logged}");
         let whole = self.attempt(|json| {
             json.put(failure);
             Ok(())

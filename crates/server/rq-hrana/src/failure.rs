@@ -1,5 +1,6 @@
 //! Errors of single requests and of whole bodies, and their codes.
 
+use rq_api::error::Code;
 use rq_node::{Error, Node, SessionError, StatementError};
 use rq_sql::ErrorKind;
 use serde::Serialize;
@@ -70,11 +71,14 @@ pub(crate) struct HranaError {
     pub(crate) code: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) extended_code: Option<&'static str>,
+    /// The kind of a statement's error, for the log.
+    #[serde(skip)]
+    pub(crate) kind: ErrorKind,
 }
 
 impl HranaError {
     pub(crate) fn new(code: &'static str, message: impl Into<String>) -> Self {
-        Self { message: message.into(), code, extended_code: None }
+        Self { message: message.into(), code, extended_code: None, kind: ErrorKind::Other }
     }
 
     /// Converts the error of a session on `node`.
@@ -84,7 +88,9 @@ impl HranaError {
                 StatementError { kind: ErrorKind::ResultTooLarge, message, .. } => {
                     Self::new(RESPONSE_TOO_LARGE, message)
                 }
-                StatementError { code, message, .. } => Self::sqlite(code, message),
+                StatementError { code, kind, message } => {
+                    Self { kind, ..Self::sqlite(code, message) }
+                }
             },
             SessionError::Node(error) => Self::of_node(&error, node),
         }
@@ -94,20 +100,24 @@ impl HranaError {
         let index = usize::try_from((code & 0xff) - 1).ok();
         let primary = index.and_then(|index| PRIMARY.get(index)).unwrap_or(&"SQLITE_UNKNOWN");
         let extended = EXTENDED.iter().find(|(known, _)| *known == code).map(|(_, name)| name);
-        Self { message, code: primary, extended_code: Some(extended.unwrap_or(primary)) }
+        Self { extended_code: Some(extended.unwrap_or(primary)), ..Self::new(primary, message) }
     }
 
     fn of_node(error: &Error, node: &Node) -> Self {
-        let code = match error {
-            Error::OutcomeUnknown(_) => OUTCOME_UNKNOWN,
-            Error::Refused(_) if !node.supports_sessions() => "UPGRADE_REQUIRED",
-            Error::Refused(_) | Error::Unauthorized(_) => "SQLITE_AUTH",
-            Error::Cancelled => "SQLITE_INTERRUPT",
-            Error::ReadOnly => "SQLITE_READONLY",
-            Error::DiskFull { .. } => "SQLITE_FULL",
-            Error::TooLarge { .. } => "SQLITE_TOOBIG",
+        let code = match error.code() {
+            Code::OutcomeUnknown => OUTCOME_UNKNOWN,
+            _ if matches!(error, Error::Refused(..)) && !node.supports_sessions() => {
+                "UPGRADE_REQUIRED"
+            }
+            Code::NotAuthorizedStatement | Code::DisallowedPragma | Code::Unauthorized => {
+                "SQLITE_AUTH"
+            }
+            Code::ReadOnly => "SQLITE_READONLY",
+            Code::DiskFull | Code::BudgetExceeded => "SQLITE_FULL",
+            Code::BodyTooLarge => "SQLITE_TOOBIG",
+            _ if *error == Error::Cancelled => "SQLITE_INTERRUPT",
             // Applications match on SQLite's message, "database is locked".
-            Error::EnqueueTimeout | Error::BehindLongWrite { .. } => {
+            _ if matches!(error, Error::EnqueueTimeout | Error::BehindLongWrite { .. }) => {
                 return Self::new("SQLITE_BUSY", format!("database is locked: {error}"));
             }
             _ if error.is_retryable() => "UNAVAILABLE",

@@ -308,7 +308,7 @@ impl SessionHost for Hrana {
         Box::pin(async move {
             let this = this.ok_or(Error::ShuttingDown)?;
             let (call, bytes_max) = forward::decode_request(&request, credentials, may_write)
-                .ok_or_else(|| Error::Request("malformed request for a session".to_owned()))?;
+                .ok_or_else(|| Error::internal("malformed request for a session"))?;
             Ok(forward::encode_response(this.run_forwarded(call, bytes_max).await))
         })
     }

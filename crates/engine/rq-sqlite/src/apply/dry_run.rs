@@ -37,9 +37,6 @@ use crate::{
     vfs::disk_full,
 };
 
-/// The error of a transaction's entry that does not directly follow its base. It has no effect.
-pub(crate) const STALE_BASE: &str = "not done: another entry was committed first";
-
 /// Why a dry run cannot do what was requested. The database is unchanged.
 #[derive(Debug)]
 pub enum DryRunError {
@@ -395,11 +392,10 @@ pub(crate) fn run_transaction(
         Err(Interruption::Stop(stop)) => return Err(stop),
         Err(Interruption::Aborted(result)) => result,
     };
-    let reason = match &result.outcome {
-        Outcome::Error(error) => error.message.as_str(),
-        _ => "a statement that had failed would now succeed",
-    };
-    plan.failure_reason = Some(format!("not done, nothing could be committed: {reason}"));
+    match &result.outcome {
+        Outcome::Error(error) => plan.fail(error.kind, &error.message),
+        _ => plan.fail(rq_sql::ErrorKind::Other, "a statement that had failed would now succeed"),
+    }
     Err(Stop::Retry)
 }
 

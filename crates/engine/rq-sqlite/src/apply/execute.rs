@@ -130,8 +130,8 @@ impl<'a> Execution<'a> {
             return Ok(RequestOutcome { is_deferred: true, ..RequestOutcome::default() });
         }
         if let Some(reason) = self.plan.exclusion(self.number) {
-            let error = Some(format!("{reason}; nothing of the request was done"));
-            return Ok(RequestOutcome { error, ..RequestOutcome::default() });
+            let message = format!("{reason}; nothing of the request was done");
+            return Ok(RequestOutcome::failure(ErrorKind::Other, message));
         }
         match self.run_request() {
             Err(stop) if let Some(error) = self.session.space_error() => {

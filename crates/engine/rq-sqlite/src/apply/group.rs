@@ -6,7 +6,7 @@
 //! member changes how the others run.
 
 use crate::{
-    apply::dry_run::{DryRunError, STALE_BASE, request, run_transaction},
+    apply::dry_run::{DryRunError, request, run_transaction},
     apply::effect,
     apply::execute::Execution,
     apply::plan::Plan,
@@ -136,7 +136,7 @@ impl Writer {
     ) -> Result<Applied, ApplyError> {
         let mut plan = Plan::default();
         if members.iter().any(|member| member.base != self.base()) {
-            plan.failure_reason = Some(STALE_BASE.to_owned());
+            plan.fail_as_stale();
         }
         let expected = self.expected_effect.take_if(|(last, _)| members.last() == Some(last));
         self.apply_requests(entry, plan, members.len(), |session, plan| {

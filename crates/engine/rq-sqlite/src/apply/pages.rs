@@ -137,8 +137,12 @@ impl Writer {
             }
             writer.finish(entry.id)
         })?;
-        let error = (!follows_base).then(|| "another entry came first".to_owned());
-        Ok(Applied { requests: vec![RequestOutcome { error, ..RequestOutcome::default() }] })
+        let outcome = if follows_base {
+            RequestOutcome::default()
+        } else {
+            RequestOutcome::failure(rq_sql::ErrorKind::Other, "another entry came first")
+        };
+        Ok(Applied { requests: vec![outcome] })
     }
 
     fn schema_version(&self) -> u32 {

@@ -11,7 +11,9 @@ use std::collections::BTreeMap;
 use rq_sql::{ErrorKind, Origin, SqlError};
 use rusqlite::ffi;
 
-use crate::{apply::session::WriterConnection, error::SqliteError, rules::RULES_5};
+use crate::{
+    apply::session::WriterConnection, entry::RequestOutcome, error::SqliteError, rules::RULES_5,
+};
 
 /// How many statements of one request may end the entry's transaction; each causes the entry to be run once more. The
 /// statements after the last of them are not run; each returns an error that says so.
@@ -36,9 +38,8 @@ pub(crate) struct Plan {
     pub(crate) spares_savepoints: bool,
     /// Set the exact page limit for each request. (Depends on the connection's history, but has no visible effect.)
     pub(crate) exact_pages: bool,
-    /// The reason why the entry cannot be committed. Its requests then fail, but its index is still recorded as
-    /// applied.
-    pub(crate) failure_reason: Option<String>,
+    /// The outcome of each request, if the entry cannot be committed. Its index is still recorded as applied.
+    pub(crate) failure: Option<RequestOutcome>,
     /// The first request that is not run, because the entry has no disk space left for it.
     pub(crate) first_deferred: Option<usize>,
     /// The statement of the first request for which the earlier ones left too little disk space.
@@ -95,6 +96,18 @@ impl Plan {
                 ffi::SQLITE_ERROR => session.is_in_transaction(),
                 _ => !error.is_local(),
             }
+    }
+
+    /// Makes the next attempt fail all requests, because the entry cannot be committed.
+    pub(crate) fn fail(&mut self, kind: ErrorKind, reason: &str) {
+        let message = format!("not done, nothing could be committed: {reason}");
+        self.failure = Some(RequestOutcome::failure(kind, message));
+    }
+
+    /// Makes the entry fail, because it does not directly follow its base.
+    pub(crate) fn fail_as_stale(&mut self) {
+        let message = "not done: another entry was committed first";
+        self.failure = Some(RequestOutcome::failure(ErrorKind::Other, message));
     }
 
     /// Leaves a request out of the next attempts.

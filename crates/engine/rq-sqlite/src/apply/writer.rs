@@ -17,7 +17,7 @@ use rusqlite::ffi;
 use thiserror::Error;
 
 use crate::{
-    apply::dry_run::{DryRun, STALE_BASE, run_transaction},
+    apply::dry_run::{DryRun, run_transaction},
     apply::execute::Execution,
     apply::history::{
         HistorySink,
@@ -500,7 +500,9 @@ impl Writer {
         transaction: &EntryTransaction,
     ) -> Result<Applied, ApplyError> {
         let mut plan = Plan::default();
-        plan.failure_reason = (transaction.base != self.base()).then(|| STALE_BASE.to_owned());
+        if transaction.base != self.base() {
+            plan.fail_as_stale();
+        }
         let effect = self
             .expected_effect
             .take_if(|(dry_run, _)| dry_run == transaction)
@@ -515,7 +517,9 @@ impl Writer {
     /// Applies an undo if it directly follows its base, so that no write has come after its check for conflicts.
     fn apply_undo(&mut self, entry: &Entry<'_>, undo: &UndoEntry) -> Result<Applied, ApplyError> {
         let mut plan = Plan::default();
-        plan.failure_reason = (undo.base != self.base()).then(|| STALE_BASE.to_owned());
+        if undo.base != self.base() {
+            plan.fail_as_stale();
+        }
         let entry = Entry { settings: undo::SETTINGS, ..*entry };
         self.apply_requests(&entry, plan, 1, |session, plan| undo::run_entry(session, plan, undo))
     }
@@ -574,11 +578,10 @@ impl Writer {
             .clone()
             .filter(|sink| self.session.rules() >= RULES_5 && sink.accepts(self.application_id()));
         self.session.changes.history().restart(sink);
-        if let Some(reason) = &plan.failure_reason {
-            let void = RequestOutcome { error: Some(reason.clone()), ..RequestOutcome::default() };
+        if let Some(failure) = &plan.failure {
             self.notify_listener(entry);
             self.finish(entry.id)?;
-            return Ok(vec![void; count]);
+            return Ok(vec![failure.clone(); count]);
         }
         if !plan.exact_pages {
             self.session.guard_pages(entry.settings.budget)?;
@@ -606,8 +609,7 @@ impl Writer {
             // block later entries.
             Err(error) if !error.is_local() || plan.is_deterministic(&error, &self.session) => {
                 if plan.flushes || self.session.rules() < RULES_5 {
-                    plan.failure_reason =
-                        Some(format!("not done, nothing could be committed: {}", error.message));
+                    plan.fail(rq_sql::ErrorKind::Other, &error.message);
                 }
                 plan.flushes = true;
                 Err(Stop::Retry)

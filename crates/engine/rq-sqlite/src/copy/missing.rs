@@ -11,6 +11,7 @@ use std::{
     ptr,
 };
 
+use rq_sql::sqlite_messages::missing_function;
 use rq_sql::{
     quote_identifier,
     schema::ObjectKind,
@@ -203,13 +204,6 @@ fn check_expressions(definition: &str) -> Vec<&str> {
         Some(&rest[..end.start + end.text.len()])
     };
     tokens(definition).filter(|token| token.is_word("CHECK")).filter_map(expression).collect()
-}
-
-pub(super) fn missing_function(message: &str) -> Option<&str> {
-    let name = message
-        .strip_prefix("no such function: ")
-        .or_else(|| message.strip_prefix("unknown function: "));
-    name.map(|name| name.trim_end_matches("()"))
 }
 
 /// Lets statements that use a collation compile. They must not be run.

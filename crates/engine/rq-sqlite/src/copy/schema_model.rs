@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use rq_sql::sqlite_messages::missing_function;
 use rq_sql::{
     quote_identifier,
     schema::{ObjectKind, SchemaObject},
@@ -9,10 +10,7 @@ use rq_sql::{
 };
 use rusqlite::{Connection, config::DbConfig, functions::FunctionFlags, types::Null};
 
-use crate::{
-    copy::missing::{add_placeholder_collation, missing_function},
-    error::SqliteError,
-};
+use crate::{copy::missing::add_placeholder_collation, error::SqliteError};
 
 /// How many objects should share a model. SQLite scans the whole schema for each object that it
 /// creates, so the time to build a model grows with the square of its size.

@@ -79,14 +79,6 @@ pub enum ScriptError {
 }
 
 impl ScriptError {
-    /// Whether an error in a node's response is the text of [`Self::Statement`].
-    pub fn is_statement_failure(message: &str) -> bool {
-        let place = message.strip_prefix("line ").and_then(|rest| rest.split_once(": "));
-        place.is_some_and(|(line, _)| line.parse::<usize>().is_ok())
-    }
-}
-
-impl ScriptError {
     /// Whether the cause is a lack of disk space.
     pub fn is_disk_full(&self) -> bool {
         match self {
@@ -445,7 +437,7 @@ mod tests {
             message: message.to_owned(),
             excerpt: "INSERT".to_owned(),
         };
-        assert!(ScriptError::is_statement_failure(&error.to_string()));
-        assert!(!ScriptError::is_statement_failure(message));
+        assert!(rq_text::older_releases::is_script_rolled_back(&error.to_string()));
+        assert!(!rq_text::older_releases::is_script_rolled_back(message));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rq_sql::{ErrorKind, Outcome};
+use rq_sql::Outcome;
 use rq_sqlite::{NEWEST_RULES, RULES_5};
 
 use crate::{
@@ -38,7 +38,7 @@ fn fits(engine: &mut Engine, sql: &str, steps: u64) -> bool {
     let Outcome::Error(error) = &engine.apply(&item).requests[0].results[0].outcome else {
         return true;
     };
-    assert_eq!(error.kind, ErrorKind::Budget, "{sql}: {error:?}");
+    assert!(error.kind.is_budget(), "{sql}: {error:?}");
     false
 }
 

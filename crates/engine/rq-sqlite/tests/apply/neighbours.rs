@@ -38,7 +38,10 @@ fn results(outcome: RequestOutcome) -> (Option<String>, Vec<Outcome>) {
         }
         outcome => outcome,
     };
-    (outcome.error, outcome.results.into_iter().map(|result| merge_kinds(result.outcome)).collect())
+    (
+        outcome.error.map(|error| error.message),
+        outcome.results.into_iter().map(|result| merge_kinds(result.outcome)).collect(),
+    )
 }
 
 fn request(grammar: &Grammar, dice: &mut Rng) -> EntryRequest {

@@ -210,7 +210,7 @@ fn show(applied: &Applied) -> String {
 
 fn show_request(request: &RequestOutcome, text: &mut String) {
     if let Some(error) = &request.error {
-        writeln!(text, "failed: {error}").unwrap();
+        writeln!(text, "failed: {}", error.message).unwrap();
     }
     for result in &request.results {
         match &result.outcome {

@@ -1,10 +1,11 @@
 //! The budget of disk space: what counts, who fails, and that the page cache decides nothing.
 
-use rq_sql::{ErrorKind, Outcome, Statement, messages::SpaceExceeded};
+use rq_sql::{ErrorKind, Outcome, Statement};
 use rq_sqlite::{
     ApplyError, CancelFlag, DryRunError, EntryRequest, GroupVerdict, LocalKind, Maintenance,
     PageReadError, RULES_9, RequestOutcome, SessionState, SpaceLimit, TransactionStep, Transcript,
 };
+use rq_text::older_releases::is_space_limit;
 
 use crate::harness::{Engine, Item, UNLIMITED, Work, execute, transaction};
 
@@ -57,7 +58,7 @@ impl Replicas {
 /// A word for each statement, and a bar between requests.
 fn summary(requests: &[RequestOutcome]) -> String {
     let word = |outcome: &Outcome| match outcome {
-        Outcome::Error(error) if SpaceExceeded::matches(&error.message) => {
+        Outcome::Error(error) if is_space_limit(&error.message) => {
             assert_eq!(error.kind, ErrorKind::Budget);
             "full".to_owned()
         }
@@ -67,7 +68,7 @@ fn summary(requests: &[RequestOutcome]) -> String {
     };
     let requests = requests.iter().map(|request| match &request.error {
         _ if request.is_deferred => "deferred".to_owned(),
-        Some(error) => error.clone(),
+        Some(error) => error.message.clone(),
         None => Vec::from_iter(request.results.iter().map(|it| word(&it.outcome))).join(" "),
     });
     Vec::from_iter(requests).join(" | ")
@@ -213,14 +214,14 @@ fn a_transaction_has_one_budget_in_its_dry_run_and_in_its_entry() {
     let leader = &mut replicas.0[0];
     leader.parts().writer.limit_trials(Some(limit));
     let Err(DryRunError::Aborted(result)) = dry_run(leader, 1, &statements) else { panic!() };
-    assert!(matches!(result.outcome, Outcome::Error(it) if SpaceExceeded::matches(&it.message)));
+    assert!(matches!(result.outcome, Outcome::Error(it) if is_space_limit(&it.message)));
 
     // The disk fills up between the dry run and the commit.
     leader.parts().writer.limit_trials(None);
     dry_run(leader, 2, &statements).unwrap();
     let commit = leader.parts().writer.finish_dry_run(&CancelFlag::default()).unwrap();
     let outcome = summary(&replicas.apply(Work::Transaction(commit)));
-    assert!(outcome.starts_with("not done") && SpaceExceeded::matches(&outcome), "{outcome}");
+    assert!(outcome.starts_with("not done") && is_space_limit(&outcome), "{outcome}");
 }
 
 #[test]

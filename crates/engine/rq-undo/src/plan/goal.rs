@@ -47,16 +47,16 @@ impl Selection {
     /// # Errors
     /// The undo is refused. The report says why.
     pub fn prepare(&mut self, survey: Option<&Survey>) -> Result<u64, Box<UndoReport>> {
-        if let Err(message) = self.choose_goal(survey) {
-            self.refuse(message.into());
+        if let Err(refusal) = self.choose_goal(survey) {
+            self.refuse(refusal);
             return Err(Box::new(std::mem::take(&mut self.report)));
         }
         Ok(self.chosen.first().map_or(1, |first| first.index))
     }
 
-    fn choose_goal(&mut self, survey: Option<&Survey>) -> Result<(), String> {
+    fn choose_goal(&mut self, survey: Option<&Survey>) -> Result<(), Refusal> {
         if survey.is_some_and(|survey| survey.free_bytes.is_none()) {
-            return Err(self.limits.memory_refusal());
+            return Err(self.limits.memory_refusal().into());
         }
         let named: BTreeSet<_> =
             self.chosen.iter().chain(&self.overview.other_writes).copied().collect();
@@ -80,7 +80,8 @@ impl Selection {
         }
         let is_whole = self.request.writes.tables.is_empty();
         if is_migration && is_whole && !is_described {
-            return Err("the old definitions of some of these writes are not recorded".to_owned());
+            let message = "the old definitions of some of these writes are not recorded";
+            return Err(message.to_owned().into());
         }
         let cancelled = self.cancelled_writes(&named);
         if is_migration && is_described && !self.filter.ids.is_empty() {
@@ -98,7 +99,7 @@ impl Selection {
             self.migration = Migration::for_tables(&followed, &[], &self.request.writes.tables);
             if is_whole {
                 self.adopt_migration(Goal::Rollback, named, true);
-                return self.check_dependents(&others);
+                return Ok(self.check_dependents(&others)?);
             }
             if self.can_revert_net_changes(&others)? {
                 self.adopt_migration(Goal::MigratedRows, named, true);
@@ -113,7 +114,8 @@ impl Selection {
         match refilled.find(|name| self.wants_table(name) && !self.recreates(name)) {
             Some(name) => Err(format!(
                 "the writes have rebuilt {name}, so reverting each change would empty it"
-            )),
+            )
+            .into()),
             None => Ok(()),
         }
     }
@@ -132,7 +134,7 @@ impl Selection {
         &mut self,
         survey: &Survey,
         named: &BTreeSet<WriteId>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Refusal> {
         let stays = |write: &&Write| {
             write.undo.is_none() && !self.landmarks.undone_by.contains_key(&write.id)
         };
@@ -147,7 +149,7 @@ impl Selection {
                     || !self.request.writes.tables.is_empty())
                 && !has_name(&self.tables, &rebuild.table);
             if !parts.is_empty() && parts.len() < rebuild.writes.len() && !is_harmless {
-                refusal = Err(Refusal::describe_partial_rebuild(
+                refusal = Err(Refusal::of_partial_rebuild(
                     &rebuild.table,
                     &WriteId::list(&rebuild.writes),
                 ));

@@ -111,7 +111,7 @@ impl Planner {
                 if !self.selection.wants_table(table.name()) {
                     self.leave_renumbered_parents(&target, &rows);
                 } else if let Some(obstacle) = self.obstacle(&target, &rows) {
-                    self.selection.refuse(Refusal::describe("the migration", &obstacle).into());
+                    self.selection.refuse(Refusal::of_obstacle("the migration", &obstacle));
                 } else {
                     self.choose_rows(&target, &mut rows);
                     self.warn_of_lasting_losses(&target, &rows);

@@ -74,8 +74,8 @@ impl Planner {
             if matches!(route.fate, Fate::Reverted)
                 && let Err(obstacle) = self.check(write.id, recorded, &change, mapping)
             {
-                let message = Refusal::describe(&format!("write {}", write.id), &obstacle);
-                self.selection.refuse(self.selection.refusal_with_restore(message));
+                let refusal = Refusal::of_obstacle(&format!("write {}", write.id), &obstacle);
+                self.selection.refuse(self.selection.refusal_with_restore(refusal));
                 break;
             }
             if let Some(mapping) = mapping {

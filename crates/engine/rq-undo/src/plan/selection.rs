@@ -116,7 +116,7 @@ impl Selection {
     }
 
     /// A refusal that advises restoring the chosen tables.
-    pub fn refusal_with_restore(&self, message: String) -> Refusal {
+    pub fn refusal_with_restore(&self, refusal: impl Into<Refusal>) -> Refusal {
         let mut restore_tables = self.report.damaged_tables.clone();
         restore_tables.retain(|name| self.wants_table(name));
         for table in self.migration.changed_tables() {
@@ -128,7 +128,7 @@ impl Selection {
         Refusal {
             restore_index: first.map(|first| first.index - 1),
             restore_tables,
-            ..message.into()
+            ..refusal.into()
         }
     }
 
@@ -226,10 +226,10 @@ impl Selection {
         let has_losses =
             !restore_tables.is_empty() || write.notes.iter().any(rq_history::Note::hides_all_rows);
         Refusal {
-            message: Refusal::describe(&format!("write {}", write.id), obstacle),
             restore_index: has_losses.then(|| write.id.index - 1),
             restore_tables,
             undoable_tables,
+            ..Refusal::of_obstacle(&format!("write {}", write.id), obstacle)
         }
     }
 

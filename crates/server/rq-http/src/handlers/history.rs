@@ -80,7 +80,6 @@ fn failure(call: &HttpCall<'_>, error: &Error) -> Reply {
             quiet: crate::server::service::is_script(&call.head.headers),
             ..error::unauthorized()
         },
-        Error::Refused(message) => error::bad_request(message),
         _ => error::text_reply(call, error, ""),
     }
 }

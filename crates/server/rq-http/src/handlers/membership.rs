@@ -42,11 +42,9 @@ async fn try_change(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
     let node = call.service.node().map_err(|failure| error::text_reply(call, &failure, ""))?;
     match node.change_member(&id, change, &version).await {
         Ok(()) => Ok(Reply::empty(StatusCode::OK)),
-        Err(conflict @ (Error::Membership(_) | Error::NotLeader { .. })) => Err(error::not_done(
-            StatusCode::CONFLICT,
-            error::code(&conflict),
-            &conflict.to_string(),
-        )),
+        Err(conflict @ (Error::Membership(_) | Error::NotLeader { .. })) => {
+            Err(error::not_done(StatusCode::CONFLICT, conflict.code(), &conflict.to_string()))
+        }
         Err(failure) => Err(error::text_reply(call, &failure, "")),
     }
 }

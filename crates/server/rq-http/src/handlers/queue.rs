@@ -135,9 +135,7 @@ fn is_plain(statement: &Statement) -> bool {
 /// The index of the first trailing statement that failed because the batch had exhausted its budget. Running these
 /// again preserves the order. Statements of the first request do not count: they had the whole budget.
 fn first_out_of_budget(batch: &[QueuedRequest], results: &[TimedOutcome]) -> usize {
-    let is_out_of_budget = |result: &&TimedOutcome| {
-        matches!(result.outcome, Outcome::Error(SqlError { kind: ErrorKind::Budget, .. }))
-    };
+    let is_out_of_budget = |result: &&TimedOutcome| matches!(result.outcome, Outcome::Error(SqlError { kind, .. }) if kind.is_budget());
     let first = results.len() - results.iter().rev().take_while(is_out_of_budget).count();
     first.max(batch.first().map_or(0, |item| item.statements.len()))
 }
@@ -502,29 +500,7 @@ impl Worker {
             Error::LeaderNotFound | Error::NotOpen => &self.metrics.queued_no_leader,
             Error::NotLeader { .. } => &self.metrics.queued_not_leader,
             Error::OutcomeUnknown(_) => &self.metrics.queued_leadership_lost,
-            Error::Refused(_)
-            | Error::ReadOnly
-            | Error::NotReady
-            | Error::StaleRead
-            | Error::DeadlineExceeded
-            | Error::EnqueueTimeout
-            | Error::BehindLongWrite { .. }
-            | Error::Cancelled
-            | Error::WaitTimeout { .. }
-            | Error::DiskFull { .. }
-            | Error::ApplyStalled { .. }
-            | Error::TooLarge { .. }
-            | Error::Overloaded
-            | Error::Loading
-            | Error::ShuttingDown
-            | Error::Request(_)
-            | Error::UnknownCall(_)
-            | Error::DatabaseChanged
-            | Error::ReadTransactionExpired
-            | Error::Unauthorized(_)
-            | Error::Unreachable(_)
-            | Error::Membership(_)
-            | Error::Stopped(_) => &self.metrics.queued_unknown_error,
+            _ => &self.metrics.queued_unknown_error,
         };
         counter.increment();
     }
@@ -556,8 +532,8 @@ fn is_clients_fault(failure: &QueueError) -> bool {
         failure,
         QueueError::Statement(_)
             | QueueError::Node(
-                Error::Refused(_)
-                    | Error::Request(_)
+                Error::Refused(..)
+                    | Error::Request(..)
                     | Error::TooLarge { .. }
                     | Error::Unauthorized(_)
             )

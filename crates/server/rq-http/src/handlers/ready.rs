@@ -19,7 +19,11 @@ pub(crate) async fn ready(call: &HttpCall<'_>) -> Reply {
     let readiness = examine(call).await;
     let status =
         StatusCode::from_u16(readiness.status()).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
-    Reply::text(status, readiness.body())
+    let mut reply = Reply::text(status, readiness.body());
+    if call.service.slot.get().is_some_and(|node| node.removed_at_ms().is_some()) {
+        reply.overrides.get_or_insert_default().insert(rq_api::headers::REMOVED, 1.into());
+    }
+    reply
 }
 
 async fn examine(call: &HttpCall<'_>) -> Readiness {

@@ -34,9 +34,7 @@ async fn try_shrink(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
         return Err(error::bad_request("max_pages must be at least 1"));
     }
     let node = call.service.node().map_err(|failure| error::text_reply(call, &failure, ""))?;
-    node.check_can_shrink().map_err(|refusal| {
-        error::not_done(StatusCode::NOT_IMPLEMENTED, Code::NotImplemented, &refusal.to_string())
-    })?;
+    node.check_can_shrink().map_err(|refusal| error::text_reply(call, &refusal, ""))?;
     let shrink_call = ShrinkCall {
         is_dry_run: request.dry_run,
         restarts: request.restart,
@@ -48,7 +46,7 @@ async fn try_shrink(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
         Ok(progress) => {
             Ok(Reply::json(serde_json::to_vec(&response(progress)).unwrap_or_default()))
         }
-        Err(Error::Refused(message)) => {
+        Err(Error::Refused(Code::InvalidRequest, message)) => {
             Err(error::not_done(StatusCode::CONFLICT, Code::InvalidRequest, &message))
         }
         Err(failure) => Err(error::text_reply(call, &failure, "")),

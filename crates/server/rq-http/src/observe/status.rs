@@ -18,7 +18,10 @@ use rq_api::{
     messages::Removal,
     status::{self as shown, VERIFIES_CLIENTS, friendly_bytes as friendly},
 };
-use rq_health::{Tone, Verdict, warnings::Warning};
+use rq_health::{
+    Tone, Verdict,
+    warnings::{ReportedWarning, Warning},
+};
 use rq_node::{Member, Node, Role, Status, TransferStatus};
 use rq_security::{CertificateFacts, ClientCertificates, Credentials, ServerTls};
 use serde_json::{Map, Value, json};
@@ -235,28 +238,27 @@ fn http(service: &Service, status: Option<&Status>) -> shown::Http {
     shown::Http {
         auth: if options.users.is_restricted() { "enabled" } else { "disabled" }.to_owned(),
         tls: tls(service),
-        warnings: warnings(service)
-            .into_iter()
-            .chain(service.options.tls.as_deref().and_then(reload_warning))
-            .collect(),
+        warnings: ReportedWarning::write_all(warnings(service), &mut other),
         other,
     }
 }
 
 /// Warnings about settings that an operator may have overlooked.
-fn warnings(service: &Service) -> Vec<String> {
+fn warnings(service: &Service) -> Vec<ReportedWarning> {
     let is_open = !service.local_addr.ip().is_loopback();
-    if is_open && !service.options.users.is_restricted() {
-        vec![Warning::OpenApi.to_string()]
+    let mut warnings = if is_open && !service.options.users.is_restricted() {
+        vec![Warning::OpenApi.report()]
     } else {
-        let warning = |user: String| Warning::NoPassword(&user).to_string();
+        let warning = |user: String| Warning::NoPassword(&user).report();
         service.options.users.without_password().into_iter().map(warning).collect()
-    }
+    };
+    warnings.extend(service.options.tls.as_deref().and_then(reload_warning));
+    warnings
 }
 
-fn reload_warning(tls: &ServerTls) -> Option<String> {
+fn reload_warning(tls: &ServerTls) -> Option<ReportedWarning> {
     let reason = tls.reload_failure()?;
-    Some(Warning::CertificateNotLoaded(&reason).to_string())
+    Some(Warning::CertificateNotLoaded(&reason).report())
 }
 
 fn tls(service: &Service) -> shown::Tls {
@@ -338,19 +340,20 @@ fn mux(service: &Service, status: &Status) -> shown::Mux {
     warnings.extend(
         refusal
             .filter(|_| status.members.len() > 1)
-            .map(|reason| Warning::CertificateRefused(&reason).to_string()),
+            .map(|reason| Warning::CertificateRefused(&reason).report()),
     );
+    let warnings = ReportedWarning::write_all(warnings, &mut other);
     shown::Mux { tls, secret: cluster.secret, warnings, other }
 }
 
 /// Warnings about the internode port that an operator may have overlooked.
-fn internode_warnings(cluster: &Cluster) -> Vec<String> {
+fn internode_warnings(cluster: &Cluster) -> Vec<ReportedWarning> {
     let is_open =
         cluster.network.as_ref().is_some_and(|network| !network.local_addr().ip().is_loopback());
     let verifies_clients =
         |tls: &Arc<ServerTls>| matches!(tls.options().clients, ClientCertificates::Required { .. });
     if is_open && !cluster.secret && !cluster.tls.as_ref().is_some_and(verifies_clients) {
-        vec![Warning::OpenInternode.to_string()]
+        vec![Warning::OpenInternode.report()]
     } else {
         Vec::new()
     }

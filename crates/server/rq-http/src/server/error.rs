@@ -5,8 +5,8 @@
 //! 1. an empty body with a status (401, 405);
 //! 2. a text error: a status, and the message with one line feed;
 //! 3. for execute, query and request: 200 with `{"results":[],"error":"…"}`, for everything below HTTP except "leader
-//!    not found" and the limits of this node (413, 503, 507), which are text errors. If another node was to do the
-//!    work, the error is also repeated in place of each result;
+//!    not found" and the limits of this node (413, 503, 507), which are text errors. Unless rqlite has the same
+//!    error, it is also repeated in place of each result;
 //! 4. errors of single statements, which are results and not handled in this file.
 
 use std::time::Duration;
@@ -18,7 +18,7 @@ use rq_api::{
     statement::DecodeError,
 };
 use rq_node::{EffectKnown, Error};
-use rq_sql::{End, ErrorKind, Origin, ResultSink as _, SqlError, messages::NotAuthorized};
+use rq_sql::{End, ErrorKind, Origin, ResultSink as _, SqlError};
 
 use crate::{
     limits::Limits,
@@ -29,71 +29,50 @@ use crate::{
     },
 };
 
-/// The code of a failure.
-pub(crate) fn code(error: &Error) -> Code {
-    match error {
-        // ATTACH and similar statements get the code of SQLite's "not authorized".
-        Error::Refused(reason) if NotAuthorized::matches(reason) => Code::NotAuthorizedStatement,
-        Error::Refused(_) => Code::DisallowedPragma,
-        Error::ReadOnly => Code::ReadOnly,
-        Error::NotOpen => Code::StoreNotOpen,
-        Error::NotReady | Error::ApplyStalled { .. } => Code::StoreNotReady,
-        Error::LeaderNotFound => Code::LeaderNotFound,
-        Error::NotLeader { .. } => Code::NotLeader,
-        Error::StaleRead => Code::StaleRead,
-        Error::DeadlineExceeded | Error::EnqueueTimeout | Error::BehindLongWrite { .. } => {
-            Code::TimeoutBeforeProposal
+/// The status of a failure that is a text error on every endpoint; `None` if that depends on the endpoint.
+fn common_status(error: &Error) -> Option<StatusCode> {
+    match error.code() {
+        Code::LeaderNotFound | Code::Overloaded | Code::ShuttingDown => {
+            Some(StatusCode::SERVICE_UNAVAILABLE)
         }
-        // The code `cancelled` would invite a retry.
-        Error::Cancelled => Code::SqliteFailure,
-        Error::WaitTimeout { .. } | Error::ReadTransactionExpired => Code::QueryTimeout,
-        Error::DiskFull { .. } => Code::DiskFull,
-        Error::TooLarge { .. } => Code::BodyTooLarge,
-        Error::Overloaded | Error::Loading => Code::Overloaded,
-        Error::ShuttingDown => Code::ShuttingDown,
-        Error::Request(_) | Error::UnknownCall(_) | Error::DatabaseChanged => {
-            Code::TransactionMisuse
-        }
-        Error::OutcomeUnknown(_) => Code::OutcomeUnknown,
-        Error::Unauthorized(_) => Code::Unauthorized,
-        Error::Unreachable(_) => Code::ForwardFailed,
-        Error::Membership(_) => Code::Membership,
-        Error::Stopped(_) => Code::Internal,
+        Code::BodyTooLarge => Some(StatusCode::PAYLOAD_TOO_LARGE),
+        Code::ReadOnly => Some(StatusCode::FORBIDDEN),
+        Code::Unauthorized => Some(StatusCode::UNAUTHORIZED),
+        Code::DiskFull => Some(StatusCode::INSUFFICIENT_STORAGE),
+        // These share their codes with errors that rqlite reports with status 200.
+        _ => match error {
+            Error::ApplyStalled { .. }
+            | Error::EnqueueTimeout
+            | Error::BehindLongWrite { is_node_limit: true, .. }
+            | Error::Stopped(_) => Some(StatusCode::SERVICE_UNAVAILABLE),
+            _ => None,
+        },
     }
 }
 
-/// The status of a failure that is a text error on every endpoint; `None` if that depends on the endpoint.
-fn common_status(error: &Error) -> Option<StatusCode> {
-    match error {
-        Error::LeaderNotFound
-        | Error::ApplyStalled { .. }
-        | Error::EnqueueTimeout
-        | Error::BehindLongWrite { is_node_limit: true, .. }
-        | Error::Overloaded
-        | Error::Loading
-        | Error::ShuttingDown
-        | Error::Stopped(_) => Some(StatusCode::SERVICE_UNAVAILABLE),
-        Error::TooLarge { .. } => Some(StatusCode::PAYLOAD_TOO_LARGE),
-        Error::ReadOnly => Some(StatusCode::FORBIDDEN),
-        Error::Unauthorized(_) => Some(StatusCode::UNAUTHORIZED),
-        Error::DiskFull { .. } => Some(StatusCode::INSUFFICIENT_STORAGE),
-        Error::Refused(_)
-        | Error::NotOpen
-        | Error::NotReady
-        | Error::NotLeader { .. }
-        | Error::StaleRead
-        | Error::DeadlineExceeded
-        | Error::BehindLongWrite { is_node_limit: false, .. }
-        | Error::Cancelled
-        | Error::WaitTimeout { .. }
-        | Error::Request(_)
-        | Error::UnknownCall(_)
-        | Error::DatabaseChanged
-        | Error::ReadTransactionExpired
-        | Error::Unreachable(_)
-        | Error::Membership(_)
-        | Error::OutcomeUnknown(_) => None,
+/// The status of a failure on an endpoint that returns no SQL results.
+fn text_status(error: &Error) -> StatusCode {
+    match error.code() {
+        Code::StoreNotOpen | Code::StoreNotReady => StatusCode::SERVICE_UNAVAILABLE,
+        Code::NotImplemented => StatusCode::NOT_IMPLEMENTED,
+        Code::InvalidRequest if matches!(error, Error::Refused(..)) => StatusCode::BAD_REQUEST,
+        Code::InvalidRequest => StatusCode::CONFLICT,
+        _ => common_status(error).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
     }
+}
+
+/// Whether the body of a failure has no results, as rqlite's has for the same or a similar error.
+fn has_empty_results(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::Refused(Code::DisallowedPragma | Code::NotAuthorizedStatement, _)
+            | Error::NotOpen
+            | Error::NotReady
+            | Error::StaleRead
+            | Error::DeadlineExceeded
+            | Error::WaitTimeout { .. }
+            | Error::ReadTransactionExpired
+    )
 }
 
 /// The response of execute, query and request to a failure as a whole.
@@ -109,12 +88,7 @@ pub(crate) fn json_reply(call: &HttpCall<'_>, error: &Error) -> Reply {
     let envelope = Envelope { error: Some(&message), ..Envelope::default() };
     let mut results = Results::new(options, rq_api::results::Limits::default());
     // Client libraries read the results and ignore an error beside them: they would treat no result as success.
-    if let Error::OutcomeUnknown(_)
-    | Error::Unreachable(_)
-    | Error::NotLeader { .. }
-    | Error::BehindLongWrite { .. }
-    | Error::Cancelled = error
-    {
+    if !has_empty_results(error) {
         for _ in 0..call.statements {
             let (kind, origin) = (ErrorKind::Other, Origin::Write);
             let error = SqlError { kind, message: message.clone(), origin };
@@ -149,10 +123,7 @@ pub(crate) fn text_reply(call: &HttpCall<'_>, error: &Error, prefix: &str) -> Re
     if let Some(reply) = leader_redirect(call, error) {
         return reply;
     }
-    let status = match error {
-        Error::NotOpen | Error::NotReady => StatusCode::SERVICE_UNAVAILABLE,
-        _ => common_status(error).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
-    };
+    let status = text_status(error);
     // A missing leader, and a permission missing on the leader, have the same message on every endpoint.
     let is_plain = matches!(error, Error::LeaderNotFound | Error::Unauthorized(_));
     let prefix = if is_plain { "" } else { prefix };
@@ -220,7 +191,7 @@ fn with_error(service: &Service, reply: Reply, error: &Error) -> Reply {
     };
     let retry_after = error.retry_after().map(|time| time.as_secs().max(1));
     Reply {
-        error: Some(code(error).header_value_with(outcome)),
+        error: Some(error.code().header_value_with(outcome)),
         detail,
         retry_after: retry_after.filter(|_| reply.status.is_server_error()),
         ..reply
@@ -257,7 +228,7 @@ pub(crate) fn bad_body(problem: &DecodeError) -> Reply {
 /// hence the form of the response.
 pub(crate) fn bad_query(call: &HttpCall<'_>) -> Reply {
     let message = "string field contains invalid UTF-8".to_owned();
-    with_code(Code::InvalidRequest, json_reply(call, &Error::Request(message)))
+    json_reply(call, &Error::Refused(Code::InvalidRequest, message))
 }
 
 /// 500: an infinite number, if the operator chose rqlite's behavior.
@@ -372,7 +343,7 @@ mod tests {
 
     fn every_error() -> Vec<Error> {
         vec![
-            Error::Refused("r".to_owned()),
+            Error::Refused(Code::DisallowedPragma, "r".to_owned()),
             Error::NotOpen,
             Error::NotReady,
             Error::LeaderNotFound,
@@ -387,7 +358,7 @@ mod tests {
             Error::Overloaded,
             Error::Loading,
             Error::ShuttingDown,
-            Error::Request("r".to_owned()),
+            Error::Request(Code::BudgetExceeded, "r".to_owned()),
             Error::OutcomeUnknown("u".to_owned()),
             Error::Stopped("s".to_owned()),
             Error::Unauthorized("Execute".to_owned()),
@@ -416,7 +387,7 @@ mod tests {
             ("overloaded", 503, Some(1)),
             ("overloaded", 503, Some(1)),
             ("shutting_down", 503, Some(1)),
-            ("transaction_misuse", 200, None),
+            ("budget_exceeded", 200, None),
             ("outcome_unknown", 200, None),
             ("internal", 503, None),
             ("unauthorized", 401, None),
@@ -426,11 +397,33 @@ mod tests {
         for (error, expected) in every_error().iter().zip(table) {
             let status = common_status(error).unwrap_or(StatusCode::OK).as_u16();
             let advice = error.retry_after().map(|time| time.as_secs());
-            let named = code(error).header_value();
+            let named = error.code().header_value();
             let name = named.split(';').next().unwrap_or_default().to_owned();
             assert_eq!((name.as_str(), status, advice), expected, "{error:?}");
         }
         assert_eq!(every_error().len(), table.len());
+    }
+
+    /// The manual prints that list.
+    #[test]
+    fn each_code_lists_the_statuses_of_its_errors() {
+        let others = [
+            Error::ReadOnly,
+            Error::DatabaseChanged,
+            Error::UnknownCall("u".to_owned()),
+            Error::internal("i"),
+        ];
+        for error in every_error().into_iter().chain(others) {
+            let listed = error.code().statuses();
+            let is_listed =
+                |status: u16| listed.contains(&status) || (status == 500 && listed.contains(&200));
+            assert!(is_listed(text_status(&error).as_u16()), "{error:?}");
+            // No statement changes the membership.
+            if error.code() != Code::Membership {
+                let status = common_status(&error).unwrap_or(StatusCode::OK);
+                assert!(is_listed(status.as_u16()), "{error:?}");
+            }
+        }
     }
 
     #[test]
@@ -438,7 +431,7 @@ mod tests {
         for error in every_error() {
             // The code for internal failures is the only one that says less about the outcome than its error.
             if !matches!(error, Error::Stopped(_)) {
-                let is_known = code(&error).outcome() == Outcome::NotDone;
+                let is_known = error.code().outcome() == Outcome::NotDone;
                 assert_eq!(error.outcome() == EffectKnown::NotDone, is_known, "{error:?}");
             }
         }

@@ -1,11 +1,15 @@
 //! The errors of requests, and of opening a node.
 //!
 //! A failing statement is not an error here but a result ([`rq_sql::Outcome::Error`]). These are
-//! failures of the request as a whole. For each, [`Error::outcome`] says whether the request may
-//! have taken effect, and [`Error::is_retryable`] whether it may be sent again.
+//! failures of the request as a whole. Each has a [code](Error::code), which is fixed where the error
+//! arises. [`Error::outcome`] says whether the request may have taken effect, and
+//! [`Error::is_retryable`] whether it may be sent again.
 
 use std::time::Duration;
 
+use rq_api::error::Code;
+use rq_sql::{ErrorKind, SqlError};
+use rq_sqlite::{LocalError, LocalKind};
 use rq_text::peer::PeerFailure;
 use thiserror::Error;
 
@@ -14,9 +18,9 @@ use crate::{Member, base::write_limits::Oversized};
 /// The failure of a request as a whole.
 #[derive(Clone, Debug, Error, PartialEq)]
 pub enum Error {
-    /// The request contains a statement that is never allowed; the message says which.
-    #[error("{0}")]
-    Refused(String),
+    /// The request is not allowed as it is, and was not run; the message says why.
+    #[error("{1}")]
+    Refused(Code, String),
     /// The node is an archive follower, and the request needs a cluster.
     #[error(
         "this node only serves reads from an archive, at level none: send the request to a node of the cluster"
@@ -110,9 +114,9 @@ pub enum Error {
     /// The node is stopping.
     #[error("node is shutting down")]
     ShuttingDown,
-    /// The request as a whole failed when run, and had no effect: a transaction could not begin or end.
-    #[error("{0}")]
-    Request(String),
+    /// The request as a whole failed because of the state of the node or the cluster, and had no effect.
+    #[error("{1}")]
+    Request(Code, String),
     /// Another node runs an older version, which does not know the call. Holds that node's message.
     #[error("{0}")]
     UnknownCall(String),
@@ -149,12 +153,57 @@ pub enum EffectKnown {
 }
 
 impl Error {
-    /// The error of a request whose outcome in its log entry is a failure with this message.
-    pub(crate) fn of_entry(message: String) -> Self {
-        if message == Self::Cancelled.to_string() {
-            Self::Cancelled
-        } else {
-            Self::Request(message)
+    /// The error of a request that has failed as a whole in its log entry.
+    pub(crate) fn of_entry(error: SqlError) -> Self {
+        match error.kind {
+            ErrorKind::Cancelled => Self::Cancelled,
+            kind => Self::Request(kind.into(), error.message),
+        }
+    }
+
+    /// The error of a request that a fault of this node, or a bug, has kept from having an effect.
+    pub fn internal(message: impl Into<String>) -> Self {
+        Self::Request(Code::Internal, message.into())
+    }
+
+    /// The error of a request that conflicts with what has happened in the cluster meanwhile.
+    pub(crate) fn conflict(message: impl Into<String>) -> Self {
+        Self::Request(Code::InvalidRequest, message.into())
+    }
+
+    /// The error of a request during which SQLite has failed on this node.
+    pub(crate) fn local(fault: &LocalError) -> Self {
+        let code = if fault.kind == LocalKind::DiskFull { Code::DiskFull } else { Code::Internal };
+        Self::Request(code, fault.to_string())
+    }
+
+    /// The code that clients get.
+    pub fn code(&self) -> Code {
+        match self {
+            Self::Refused(code, _) | Self::Request(code, _) => *code,
+            Self::ReadOnly => Code::ReadOnly,
+            Self::NotOpen => Code::StoreNotOpen,
+            Self::NotReady | Self::ApplyStalled { .. } => Code::StoreNotReady,
+            Self::LeaderNotFound => Code::LeaderNotFound,
+            Self::NotLeader { .. } => Code::NotLeader,
+            Self::StaleRead => Code::StaleRead,
+            Self::DeadlineExceeded | Self::EnqueueTimeout | Self::BehindLongWrite { .. } => {
+                Code::TimeoutBeforeProposal
+            }
+            // The code `cancelled` would invite a retry.
+            Self::Cancelled => Code::SqliteFailure,
+            Self::WaitTimeout { .. } | Self::ReadTransactionExpired => Code::QueryTimeout,
+            Self::DiskFull { .. } => Code::DiskFull,
+            Self::TooLarge { .. } => Code::BodyTooLarge,
+            Self::Overloaded | Self::Loading => Code::Overloaded,
+            Self::ShuttingDown => Code::ShuttingDown,
+            Self::UnknownCall(_) => Code::NotImplemented,
+            Self::DatabaseChanged => Code::InvalidRequest,
+            Self::OutcomeUnknown(_) => Code::OutcomeUnknown,
+            Self::Unauthorized(_) => Code::Unauthorized,
+            Self::Unreachable(_) => Code::ForwardFailed,
+            Self::Membership(_) => Code::Membership,
+            Self::Stopped(_) => Code::Internal,
         }
     }
 
@@ -178,7 +227,7 @@ impl Error {
     pub fn outcome(&self) -> EffectKnown {
         match self {
             Self::OutcomeUnknown(_) => EffectKnown::Unknown,
-            Self::Refused(_)
+            Self::Refused(..)
             | Self::ReadOnly
             | Self::NotOpen
             | Self::NotReady
@@ -196,7 +245,7 @@ impl Error {
             | Self::Overloaded
             | Self::Loading
             | Self::ShuttingDown
-            | Self::Request(_)
+            | Self::Request(..)
             | Self::UnknownCall(_)
             | Self::DatabaseChanged
             | Self::ReadTransactionExpired
@@ -213,8 +262,8 @@ impl Error {
         self.outcome() == EffectKnown::NotDone
             && !matches!(
                 self,
-                Self::Refused(_)
-                    | Self::Request(_)
+                Self::Refused(..)
+                    | Self::Request(..)
                     | Self::Cancelled
                     | Self::UnknownCall(_)
                     | Self::DatabaseChanged

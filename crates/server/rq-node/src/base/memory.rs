@@ -8,6 +8,7 @@ use std::sync::{
 };
 
 use bytes::Bytes;
+use rq_api::error::Code;
 use rq_sql::{Parameter, Statement};
 use tokio::sync::Semaphore;
 
@@ -103,11 +104,14 @@ impl NodeMemory {
         if statements.iter().map(command::size).sum::<usize>() <= limit {
             return Ok(());
         }
-        Err(Error::Refused(format!(
-            "request too large: this node has the memory to forward at most {} MiB; split the \
+        Err(Error::Refused(
+            Code::BodyTooLarge,
+            format!(
+                "request too large: this node has the memory to forward at most {} MiB; split the \
              request, or send it to the leader",
-            limit >> 20
-        )))
+                limit >> 20
+            ),
+        ))
     }
 
     /// Reserves memory for a request, unless it is small. A request that is alone is always admitted.

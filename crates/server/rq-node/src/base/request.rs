@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use rq_api::error::Code;
+use rq_sql::classify::Refusal;
 use rq_sql::{
     Statement, classify,
     token::{Token, tokens},
@@ -124,11 +126,16 @@ fn has_session_begin(sql: &str) -> bool {
 
 /// Refuses statements that no client may run.
 pub(crate) fn refuse_disallowed(statements: &[Statement]) -> Result<(), Error> {
-    let refusal = statements.iter().find_map(|statement| {
-        classify::refusal(&statement.sql)
-            .or_else(|| has_session_begin(&statement.sql).then_some(SESSION_BEGIN))
-    });
-    refusal.map_or(Ok(()), |reason| Err(Error::Refused(reason.to_owned())))
+    for statement in statements {
+        let (code, reason) = match classify::refusal(&statement.sql) {
+            Some(Refusal::OtherFile(reason)) => (Code::NotAuthorizedStatement, reason),
+            Some(Refusal::Pragma(reason)) => (Code::DisallowedPragma, reason),
+            None if has_session_begin(&statement.sql) => (Code::TransactionMisuse, SESSION_BEGIN),
+            None => continue,
+        };
+        return Err(Error::Refused(code, reason.to_owned()));
+    }
+    Ok(())
 }
 
 /// Whether a text may read `sqlite_dbpage`. SQLite does not allow that table in views and triggers, so the text must

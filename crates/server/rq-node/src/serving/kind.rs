@@ -4,6 +4,7 @@
 
 use std::sync::Mutex;
 
+use rq_api::error::Code;
 use rq_mount_protocol::directory::APPLICATION_ID;
 use rq_sql::{Statement, classify, messages::NotAuthorized, split::has_several};
 use rq_sqlite::{EntryId, PageHistory, PageReadError, Readers};
@@ -94,7 +95,7 @@ impl KindCache {
             "this cluster stores the directories of applications, which SQL writes and table \
              restores would damage; use rqctl app, or another cluster for SQL",
         );
-        Err(Error::Refused(refusal.to_string()))
+        Err(Error::Request(Code::NotAuthorizedStatement, refusal.to_string()))
     }
 
     /// Checks a client's write. `VACUUM` changes no rows, and the tools write `SELECT 1` to wait for the archive.

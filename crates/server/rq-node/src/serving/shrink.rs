@@ -6,6 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use rq_api::error::Code;
 use rq_security::Credentials;
 use rq_sql::Outcome;
 use rq_sqlite::{
@@ -86,11 +87,14 @@ impl Shrinks {
     pub(crate) fn check_rules(&self) -> Result<(), Error> {
         let members = self.transactions.replication.consensus.members();
         match members.iter().find(|member| member.peer.rules < RULES_10) {
-            Some(older) => Err(Error::Refused(format!(
-                "shrinking needs rq 0.9.0 or later on every member, without -stay-compatible: \
+            Some(older) => Err(Error::Refused(
+                Code::NotImplemented,
+                format!(
+                    "shrinking needs rq 0.9.0 or later on every member, without -stay-compatible: \
                  finish the upgrade of node {}",
-                older.peer.name
-            ))),
+                    older.peer.name
+                ),
+            )),
             None => Ok(()),
         }
     }
@@ -196,7 +200,7 @@ impl Shrinks {
             write_lock = match self.transactions.hold_lock(credentials.as_ref()).await {
                 Ok(held) => Some(held),
                 // Transactions have kept the lock for too long, so the client must call again.
-                Err(Error::Request(_)) => return Err(Error::EnqueueTimeout),
+                Err(Error::Request(..)) => return Err(Error::EnqueueTimeout),
                 Err(error) => return Err(error),
             };
         }
@@ -266,10 +270,10 @@ impl Shrinks {
             }
             Some((Outcome::Error(error), _)) => error.message.clone(),
             // The entry was skipped.
-            _ => proposed.outcome.error.unwrap_or_default(),
+            _ => proposed.outcome.error.map(|error| error.message).unwrap_or_default(),
         };
         **locked = None;
-        Err(Error::Refused(refusal))
+        Err(Error::Refused(Code::InvalidRequest, refusal))
     }
 
     /// Checks whether all running members have applied the steps and truncated their files.
@@ -357,7 +361,9 @@ impl Shrinks {
         result.map_err(|error| match error {
             // The database is being replaced. The client repeats the call, which begins a new scan.
             ShrinkError::Read(PageReadError::Interrupted) => Error::NotReady,
-            ShrinkError::Read(_) | ShrinkError::Refused(_) => Error::Refused(error.to_string()),
+            ShrinkError::Read(_) | ShrinkError::Refused(_) => {
+                Error::Refused(Code::InvalidRequest, error.to_string())
+            }
         })
     }
 }
@@ -366,7 +372,9 @@ impl Shrinks {
 /// which its scan finds.
 fn check_damage(damaged: &[String], call: ShrinkCall) -> Result<(), Error> {
     match damaged.first() {
-        Some(node) if !call.ignores_damage => Err(damage::refusal_to_compact("shrinking", node)),
+        Some(node) if !call.ignores_damage => {
+            Err(Error::Refused(Code::InvalidRequest, damage::refusal_to_compact("shrinking", node)))
+        }
         _ => Ok(()),
     }
 }

@@ -9,6 +9,7 @@ use std::{
 };
 
 use rq_blob::encryption::Identities;
+use rq_sql::sqlite_messages::is_lack_of_resources;
 use rq_sqlite::{AdoptError, ScriptError, needs_extension};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -233,16 +234,10 @@ pub(crate) fn write_database(
 
 /// Recognizes the messages of SQLite that are about this machine, and not about the backup `name`.
 pub(crate) fn lack_of_resources(name: &str, message: &str) -> Option<Failure> {
-    const CAUSES: [&str; 4] = [
-        "database or disk is full",
-        "disk I/O error",
-        "unable to open database file",
-        "out of memory",
-    ];
     // The excerpt of a failed statement may contain any text.
     let cause = message.split(", in: ").next()?;
     let advice = "check the free memory, and the free space in TMPDIR";
-    CAUSES.iter().any(|known| cause.contains(known)).then(|| {
+    is_lack_of_resources(cause).then(|| {
         Failure::new(Exit::Failed, format!("{name} could not be checked: {cause}; {advice}"))
     })
 }

@@ -132,7 +132,7 @@ impl Execution<'_> {
         // The commit omits the queries and so has more budget left: a statement that ran out of it would succeed there.
         // And a write whose result is too large has taken effect, although its client sees an error.
         let is_fatal = |error: &SqlError| match error.kind {
-            ErrorKind::Budget => true,
+            ErrorKind::Budget | ErrorKind::StepLimit => true,
             ErrorKind::ResultTooLarge => error.origin == Origin::Write,
             _ => false,
         };

@@ -48,7 +48,7 @@ pub(super) fn run_entry(
         Err(error) if error.is_local() => return Err(error.into()),
         Err(error) => error.message,
     };
-    plan.failure_reason = Some(format!("not done, nothing could be committed: {reason}"));
+    plan.fail(rq_sql::ErrorKind::Other, &reason);
     Err(Stop::Retry)
 }
 

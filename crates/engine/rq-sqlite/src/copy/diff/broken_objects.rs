@@ -56,7 +56,7 @@ impl Comparison {
 
     /// Whether an error arises only because this process lacks an extension that the nodes have.
     fn is_due_to_extension(&self, error: &str) -> bool {
-        match error.strip_prefix("no such table: ") {
+        match rq_sql::sqlite_messages::missing_table(error) {
             Some(name) => self.after.table(name.strip_prefix("main.").unwrap_or(name)).is_some(),
             None => error.starts_with("no such tokenizer"),
         }

@@ -12,8 +12,9 @@ use rq_history::{
     Chunk, Filter, Page, Viewer, Write, WriteId,
     document::{HistoryRequest, UndoOutcome, UndoReport, UndoRequest, WriteList},
 };
-use rq_sql::{Outcome, Value, messages::SpaceExceeded};
+use rq_sql::{Outcome, Value};
 use rq_sqlite::{HistorySink, Settings, SpaceLimit, UndoError};
+use rq_text::older_releases::is_space_limit;
 use rq_undo::{
     listing::{Listing, Visitor},
     plan::{Plan, Planner, Selection, UndoLimits, advice::ways},
@@ -195,10 +196,10 @@ fn an_undo_has_a_budget_of_disk_space_in_its_trial_and_in_its_entry() {
     let space = Some(SpaceLimit { node: "n".to_owned(), capacity: 0 });
     engine.leader.parts().writer.limit_trials(space.clone());
     let refusal = engine.plan(&request).err().unwrap().refusal.unwrap().message;
-    assert!(SpaceExceeded::matches(&refusal), "{refusal}");
+    assert!(is_space_limit(&refusal), "{refusal}");
     let item = Item { space, ..Item::new(Work::Undo(Box::new(entry))) };
-    let error = engine.leader.apply(&item).requests.remove(0).error.unwrap();
-    assert!(SpaceExceeded::matches(&error), "{error}");
+    let error = engine.leader.apply(&item).requests.remove(0).error.unwrap().message;
+    assert!(is_space_limit(&error), "{error}");
 }
 
 impl Subject for RecordedEngine {

@@ -3,13 +3,11 @@
 use std::collections::HashSet;
 
 use rq_node::{ScriptError, TimedOutcome};
+use rq_sql::sqlite_messages::is_missing_parent;
 use rq_sql::{
     Outcome,
     classify::{Kind, kind},
-    export::{
-        RECOVER_PREAMBLE, creates_internal_table, has_keyword, is_missing_parent, name_after,
-        storage_setting,
-    },
+    export::{RECOVER_PREAMBLE, creates_internal_table, has_keyword, name_after, storage_setting},
     split::statements,
     token::tokens,
 };

@@ -70,8 +70,8 @@ impl RelayServer {
         let node = service.node()?;
         let permit =
             Arc::clone(&self.permits).try_acquire_owned().map_err(|_| Error::Overloaded)?;
-        let head = decode_head(&request)
-            .ok_or_else(|| Error::Request("the request is malformed".to_owned()))?;
+        let head =
+            decode_head(&request).ok_or_else(|| Error::internal("the request is malformed"))?;
         let mut body = RequestBody::relayed(request.body);
         let reply = service.handle_endpoint(&head, &mut body, None, &request.query).await;
         let (head, body) =
@@ -126,9 +126,8 @@ impl RelayServer {
 
     fn take(&self, token: u64) -> Result<OpenResponse, Error> {
         let response = lock(&self.responses).remove(&token);
-        response.ok_or_else(|| {
-            Error::Request("the member has restarted, or the response has expired".to_owned())
-        })
+        response
+            .ok_or_else(|| Error::internal("the member has restarted, or the response has expired"))
     }
 }
 

@@ -131,7 +131,7 @@ fn malformed_request(reason: &str) -> Error {
     if reason == Envelope::UNKNOWN_OPERATION {
         Error::UnknownCall(message)
     } else {
-        Error::Request(message)
+        Error::internal(message)
     }
 }
 
@@ -440,7 +440,7 @@ impl Inner {
     async fn read_changes(&self, wanted: Wanted) -> Result<RpcResponse, Error> {
         let changes = Arc::clone(&self.state.changes);
         let read = tokio::task::spawn_blocking(move || changes.excerpt(wanted)).await;
-        let failed = |error| Error::Request(format!("reading changes: {error}"));
+        let failed = |error| Error::internal(format!("reading changes: {error}"));
         read.map_err(|_| Error::ShuttingDown)?.map(RpcResponse::Changes).map_err(failed)
     }
 

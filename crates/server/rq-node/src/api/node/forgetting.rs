@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rq_api::error::Code;
 use rq_sqlite::RULES_8;
 
 use crate::{Error, Node, Route, api::node::Inner, replication::rpc::message::RpcRequest};
@@ -34,10 +35,13 @@ impl Inner {
     fn check_can_forget(&self) -> Result<(), Error> {
         let members = self.replication.consensus.members();
         match members.iter().find(|member| member.peer.rules < RULES_8) {
-            Some(older) => Err(Error::Refused(format!(
-                "forgetting needs rq 0.7.0 or later on every member: upgrade node {}",
-                older.peer.name
-            ))),
+            Some(older) => Err(Error::Refused(
+                Code::NotImplemented,
+                format!(
+                    "forgetting needs rq 0.7.0 or later on every member: upgrade node {}",
+                    older.peer.name
+                ),
+            )),
             None => Ok(()),
         }
     }
@@ -47,6 +51,7 @@ impl Inner {
         let now_ms = self.base.environment.clock.now_ms();
         if until_ms > now_ms.saturating_add(CLOCK_TOLERANCE_MS) {
             return Err(Error::Refused(
+                Code::InvalidRequest,
                 "the time is in the future by the leader's clock; only past writes can be forgotten".to_owned(),
             ));
         }

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use rq_api::error::Code;
 use rq_history::{
     Viewer,
     document::{HistoryRequest, UndoOutcome, UndoRequest, WriteList},
@@ -40,6 +41,7 @@ impl Node {
         inner.base.options.check_own_database()?;
         if inner.serving.writes.kind.stores_directories() {
             return Err(Error::Refused(
+                Code::InvalidRequest,
                 "a cluster of directories records no history; use rqctl app restore".to_owned(),
             ));
         }
@@ -163,7 +165,7 @@ impl Inner {
             RpcRequest::Undo(ref bytes) if let Ok(request) = serde_json::from_slice(bytes) => {
                 self.undo_here(&request, credentials).await?.encode()
             }
-            _ => return Err(Error::Request("malformed request for the history".to_owned())),
+            _ => return Err(Error::internal("malformed request for the history")),
         };
         Ok(RpcResponse::History(response))
     }

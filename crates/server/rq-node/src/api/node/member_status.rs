@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use rq_api::error::Code;
 use rq_security::Credentials;
 
 use crate::{
@@ -41,7 +42,7 @@ impl Node {
             Ok(other) => Err(unexpected(&member.raft_addr, &other)),
             Err(Error::UnknownCall(_)) => {
                 let reason = "it runs an older version, which reports its status only to clients";
-                Err(Error::Request(reason.to_owned()))
+                Err(Error::Request(Code::NotImplemented, reason.to_owned()))
             }
             Err(error) => Err(error),
         }
@@ -64,7 +65,7 @@ impl Node {
             .await?
         {
             RpcResponse::Status(json) => {
-                serde_json::from_slice(&json).map_err(|error| Error::Request(error.to_string()))
+                serde_json::from_slice(&json).map_err(|error| Error::internal(error.to_string()))
             }
             other => Err(unexpected(&member.raft_addr, &other)),
         }
@@ -86,7 +87,10 @@ impl Inner {
     pub(super) fn serve_status(&self, wanted: &str) -> Result<RpcResponse, Error> {
         let name = &self.base.identity.name;
         if wanted != name.as_str() {
-            return Err(Error::Request(format!("node {name} has taken over its address")));
+            return Err(Error::Request(
+                Code::Membership,
+                format!("node {name} has taken over its address"),
+            ));
         }
         let document = self.status_source.get().and_then(|source| source());
         document.map(RpcResponse::Status).ok_or(Error::NotOpen)

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use rq_api::error::Code;
 
 use crate::{
     Error, Node,
@@ -65,9 +66,9 @@ impl Inner {
                 format!("node {name} has taken over its address").into(),
             ));
         }
-        let step = call
-            .step
-            .ok_or_else(|| Error::Request("unknown step of a relayed request".to_owned()))?;
+        let step = call.step.ok_or_else(|| {
+            Error::Request(Code::NotImplemented, "unknown step of a relayed request".to_owned())
+        })?;
         let handler = self.relay_handler.get().ok_or(Error::NotOpen)?;
         handler(step).await.map(RpcResponse::Relay)
     }

@@ -2,6 +2,7 @@
 
 use std::{fmt, ops::ControlFlow, time::Duration};
 
+use rq_api::error::Code;
 use rq_security::Permission;
 use rq_sql::{ErrorKind, Outcome, ResultSink, messages::NotAuthorized};
 
@@ -335,6 +336,7 @@ impl Inner {
     pub(crate) async fn permit_pages(&self, route: &Route) -> Result<(), Error> {
         match self.permit(route.credentials.as_ref(), Permission::Backup, "").await {
             Err(Error::Unauthorized(_)) => Err(Error::Refused(
+                Code::NotAuthorizedStatement,
                 NotAuthorized("sqlite_dbpage needs the permission backup").to_string(),
             )),
             result => result,

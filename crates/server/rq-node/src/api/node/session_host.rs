@@ -4,6 +4,7 @@ use std::{sync::Weak, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use rq_api::error::Code;
 use rq_security::{Credentials, Permission};
 
 use crate::{
@@ -81,7 +82,9 @@ impl Inner {
         credentials: Option<Credentials>,
     ) -> Result<RpcResponse, Error> {
         let host = self.session_host.get().and_then(Weak::upgrade);
-        let host = host.ok_or_else(|| Error::Request("this node has no sessions".to_owned()))?;
+        let host = host.ok_or_else(|| {
+            Error::Request(Code::NotImplemented, "this node has no sessions".to_owned())
+        })?;
         let may_write = match self.permit(credentials.as_ref(), Permission::Execute, "").await {
             Err(Error::Unauthorized(_)) => false,
             permitted => permitted.map(|()| true)?,

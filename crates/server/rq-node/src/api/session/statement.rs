@@ -1,5 +1,6 @@
 //! Classifies a session's statement, once, for the session and for the protocol above it.
 
+use rq_sql::classify::Refusal;
 use rq_sql::{
     ErrorKind, Statement,
     access::{Access, access},
@@ -110,7 +111,7 @@ impl Intent {
         if has_several(sql) {
             return Self::Several;
         }
-        if let Some(reason) = refusal(sql) {
+        if let Some(Refusal::OtherFile(reason) | Refusal::Pragma(reason)) = refusal(sql) {
             return Self::Unsupported(ErrorKind::NotAuthorized, reason);
         }
         match kind(sql) {

@@ -11,9 +11,7 @@ use std::{
 
 use rq_sql::{
     Column, End, ErrorKind, ResultSink, SinkError, SqlError, Statement, ValueRef,
-    batch::would_help,
-    messages::{LoggedError, StepsExceeded},
-    split::statements,
+    batch::would_help, messages::LoggedError, split::statements,
 };
 use rq_sync::lock;
 
@@ -90,7 +88,7 @@ pub struct StatementCounts {
 pub(crate) struct Run {
     pub(crate) rows: u64,
     pub(crate) scanned_rows: u64,
-    pub(crate) error: Option<String>,
+    pub(crate) error: Option<SqlError>,
     pub(crate) elapsed: Duration,
 }
 
@@ -106,7 +104,7 @@ impl Shape {
 /// Adds the flag and a remedy to the error of a write that has exceeded `-limit-write-steps`. The
 /// engine cannot do that, because the apply rules fix its results.
 pub(crate) fn explain_step_limit(error: &mut SqlError, can_run_in_batches: impl FnOnce() -> bool) {
-    if error.kind != ErrorKind::Budget || !StepsExceeded::matches(&error.message) {
+    if error.kind != ErrorKind::StepLimit {
         return;
     }
     error.message += " (-limit-write-steps); ";
@@ -146,9 +144,9 @@ impl Shapes {
         if let Some(error) = error {
             tracing::debug!(
                 component = "db",
-                code = LoggedError(&error).code(),
+                code = LoggedError::code(error.kind),
                 "{}, in: {}",
-                LoggedError(&error),
+                LoggedError(&error.message),
                 abbreviate(&shape.sql)
             );
         }
@@ -296,7 +294,7 @@ impl ResultSink for CountingSink<'_> {
 
     fn end(&mut self, end: End, elapsed: Duration) {
         if let End::Error(error) = &end {
-            self.current.error = Some(error.message.clone());
+            self.current.error = Some(error.clone());
         }
         self.completions.push(Run { elapsed, ..std::mem::take(&mut self.current) });
         self.sink.end(end, elapsed);
@@ -323,7 +321,11 @@ mod tests {
                 Run {
                     rows: 2,
                     scanned_rows: 0,
-                    error: (time == 7).then(String::new),
+                    error: (time == 7).then(|| SqlError {
+                        kind: ErrorKind::Sql,
+                        message: String::new(),
+                        origin: rq_sql::Origin::Read,
+                    }),
                     elapsed: Duration::from_millis(time),
                 },
             );

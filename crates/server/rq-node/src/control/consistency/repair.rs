@@ -252,7 +252,7 @@ impl Checks {
             .transfers
             .send(&self.base.environment.network, &to, snapshot_source, sleep(TRANSFER_TIMEOUT))
             .await;
-        sent.map(drop).map_err(|error| Error::Request(error.to_string()))
+        sent.map(drop).map_err(|error| Error::internal(error.to_string()))
     }
 }
 

@@ -348,11 +348,11 @@ async fn timed(maintainer: &Maintainer, maintenance: Maintenance) -> Result<Dura
     let began = Instant::now();
     let proposed = maintainer.serving.writes.maintain(maintenance, None, None).await?;
     let failed = proposed.outcome.results.iter().find_map(|result| match &result.outcome {
-        rq_sql::Outcome::Error(error) => Some(error.message.clone()),
+        rq_sql::Outcome::Error(error) => Some(error.clone()),
         _ => None,
     });
     match proposed.outcome.error.or(failed) {
-        Some(error) => Err(Error::Request(error)),
+        Some(error) => Err(Error::of_entry(error)),
         None => Ok(began.elapsed()),
     }
 }

@@ -32,6 +32,7 @@ use std::{
 };
 
 use futures_util::{Stream, StreamExt as _};
+use rq_sql::sqlite_messages::is_corruption;
 use rq_sqlite::Writer;
 use rq_text::recover::RecoverCommand;
 use tokio::time::{Instant, sleep, timeout};
@@ -238,7 +239,7 @@ impl Case {
                 .await?;
                 // A single node may have a bad disk, and a mount may have committed damaged pages to all nodes.
                 if let Obstacle::Failed(failure) = &self.parked.obstacle
-                    && (self.deciders.len() == 1 || failure.contains("malformed"))
+                    && (self.deciders.len() == 1 || is_corruption(failure))
                 {
                     node.state.progress.set_possible_damage(Some((index, failure.clone())));
                 }

@@ -383,7 +383,7 @@ impl Consensus {
             .wait(Some(SNAPSHOT_REPORT_TIMEOUT))
             .metrics(has_snapshot, "a snapshot of the applied entries")
             .await
-            .map_err(|error| Error::Request(error.to_string()))?;
+            .map_err(|error| Error::internal(error.to_string()))?;
         Ok(metrics.snapshot.map_or(0, |id| id.index()))
     }
 

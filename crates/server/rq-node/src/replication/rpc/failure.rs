@@ -3,6 +3,9 @@
 //! Error numbers are never reused. An unknown number from a newer version becomes an unknown outcome, which is the safe
 //! assumption.
 
+use rq_api::error::Code;
+use rq_text::older_releases;
+
 use crate::{
     Error, Member,
     base::error_codes::{self, ErrorCodes},
@@ -28,6 +31,9 @@ pub(crate) struct ErrorMessage {
     leader: Option<MemberMessage>,
     #[prost(message, optional, tag = "6")]
     codes: Option<ErrorCodes>,
+    /// The name of the error's code, if its number does not determine that. Releases before 0.10.0 send none.
+    #[prost(string, tag = "7")]
+    code: String,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -49,7 +55,7 @@ impl From<Error> for ErrorMessage {
         let with_text = |kind, text: String| Self { kind, text, ..empty.clone() };
         let of_request = |second, text| Self { second, ..with_text(15, text) };
         match error {
-            Error::Refused(reason) => with_text(1, reason),
+            Error::Refused(code, reason) => Self { code: code.to_string(), ..with_text(1, reason) },
             // Only a join request can reach a read-only node.
             Error::ReadOnly => with_text(20, error.to_string()),
             Error::NotOpen => plain(2),
@@ -83,7 +89,9 @@ impl From<Error> for ErrorMessage {
             // Older versions decode this as `Overloaded`, which also means that nothing was done.
             Error::Loading => Self { first: 1, ..plain(13) },
             Error::ShuttingDown => plain(14),
-            Error::Request(reason) => of_request(OTHER_REQUEST_ERROR, reason),
+            Error::Request(code, reason) => {
+                Self { code: code.to_string(), ..of_request(OTHER_REQUEST_ERROR, reason) }
+            }
             Error::UnknownCall(reason) => of_request(UNKNOWN_CALL, reason),
             Error::DatabaseChanged => of_request(DATABASE_CHANGED, error.to_string()),
             Error::ReadTransactionExpired => {
@@ -102,9 +110,10 @@ impl From<Error> for ErrorMessage {
 
 impl From<ErrorMessage> for Error {
     fn from(message: ErrorMessage) -> Self {
-        let ErrorMessage { kind, text, first, second, leader, codes } = message;
+        let ErrorMessage { kind, text, first, second, leader, codes, code } = message;
+        let code = Code::from_name(&code);
         match kind {
-            1 => Self::Refused(text),
+            1 => Self::Refused(code.unwrap_or_else(|| code_of_older_refusal(&text)), text),
             2 => Self::NotOpen,
             3 => Self::NotReady,
             4 => Self::LeaderNotFound,
@@ -136,7 +145,7 @@ impl From<ErrorMessage> for Error {
                 UNKNOWN_CALL => Self::UnknownCall(text),
                 DATABASE_CHANGED => Self::DatabaseChanged,
                 READ_TRANSACTION_EXPIRED => Self::ReadTransactionExpired,
-                _ => Self::Request(text),
+                _ => Self::Request(code.unwrap_or_else(|| code_of_older_failure(&text)), text),
             },
             17 => Self::Stopped(text),
             18 => Self::Unauthorized(text),
@@ -150,11 +159,30 @@ impl From<ErrorMessage> for Error {
 
 /// Tells apart the errors that share a number. Releases before 0.8.0 know only their text.
 fn request_error_of_older_peer(text: String) -> Error {
-    if text.ends_with("a request without content") || text.ends_with("empty request") {
-        return Error::UnknownCall(text);
+    if older_releases::is_unknown_call(&text) {
+        Error::UnknownCall(text)
+    } else if older_releases::is_database_changed(&text) {
+        Error::DatabaseChanged
+    } else if older_releases::is_read_transaction_expired(&text) {
+        Error::ReadTransactionExpired
+    } else {
+        Error::Request(code_of_older_failure(&text), text)
     }
-    let mut known = [Error::DatabaseChanged, Error::ReadTransactionExpired].into_iter();
-    known.find(|error| error.to_string() == text).unwrap_or(Error::Request(text))
+}
+
+fn code_of_older_refusal(text: &str) -> Code {
+    if older_releases::is_not_authorized(text) {
+        Code::NotAuthorizedStatement
+    } else if older_releases::is_disallowed_pragma(text) {
+        Code::DisallowedPragma
+    } else {
+        Code::InvalidRequest
+    }
+}
+
+/// The general code has the status and the exit code that such a failure has always had.
+fn code_of_older_failure(text: &str) -> Code {
+    if older_releases::is_space_limit(text) { Code::BudgetExceeded } else { Code::SqliteFailure }
 }
 
 #[cfg(test)]
@@ -179,10 +207,32 @@ mod tests {
             let released =
                 ErrorMessage { kind: 15, text: text.to_owned(), ..ErrorMessage::default() };
             assert_eq!(ErrorMessage { second: 0, ..error.clone().into() }, released);
-            for sent in [error.clone(), Error::Request(text.to_owned())] {
+            for sent in [error.clone(), Error::internal(text)] {
                 assert_eq!(Error::from(ErrorMessage::from(sent.clone())), sent);
             }
             assert_eq!(Error::from(released), error);
+        }
+    }
+
+    #[test]
+    fn a_code_travels_in_a_field_that_older_releases_neither_send_nor_need() {
+        let space = rq_sql::messages::SpaceExceeded { node: "1", free: 9, budget: 3 }.to_string();
+        for (error, kind) in [
+            (Error::Request(Code::BudgetExceeded, space), 15),
+            (Error::Request(Code::SqliteFailure, "another failure".to_owned()), 15),
+            (Error::Refused(Code::NotAuthorizedStatement, "not authorized: a".to_owned()), 1),
+            (Error::Refused(Code::DisallowedPragma, "disallowed pragma: a".to_owned()), 1),
+            (Error::Refused(Code::InvalidRequest, "another refusal".to_owned()), 1),
+        ] {
+            let sent = ErrorMessage::from(error.clone());
+            assert_eq!((sent.kind, &sent.text), (kind, &error.to_string()));
+            assert_eq!(Error::from(ErrorMessage { code: String::new(), ..sent }), error);
+        }
+        for code in rq_api::error::TABLE.iter().map(|entry| entry.code) {
+            let text = || "not authorized".to_owned();
+            for error in [Error::Refused(code, text()), Error::Request(code, text())] {
+                assert_eq!(Error::from(ErrorMessage::from(error.clone())), error);
+            }
         }
     }
 

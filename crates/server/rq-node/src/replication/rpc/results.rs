@@ -163,6 +163,9 @@ struct SqlErrorMessage {
     message: String,
     #[prost(bool, tag = "3")]
     write: bool,
+    /// The number of a more precise kind, which releases before 0.10.0 do not know; else 0.
+    #[prost(uint32, tag = "4")]
+    precise_kind: u32,
 }
 
 impl From<TimedOutcome> for OutcomeMessage {
@@ -174,7 +177,12 @@ impl From<TimedOutcome> for OutcomeMessage {
             }
             Outcome::Rows(rows) => OutcomeBody::Rows(rows.into()),
             Outcome::Error(error) => OutcomeBody::Error(SqlErrorMessage {
-                kind: write_kind(error.kind),
+                kind: write_kind(general_kind(error.kind)),
+                precise_kind: if general_kind(error.kind) == error.kind {
+                    0
+                } else {
+                    write_kind(error.kind)
+                },
                 message: error.message,
                 write: error.origin == Origin::Write,
             }),
@@ -199,7 +207,9 @@ impl TryFrom<OutcomeMessage> for TimedOutcome {
             }
             OutcomeBody::Rows(rows) => Outcome::Rows(rows.try_into()?),
             OutcomeBody::Error(error) => Outcome::Error(SqlError {
-                kind: read_kind(error.kind),
+                kind: read_kind(error.precise_kind)
+                    .or(read_kind(error.kind))
+                    .unwrap_or(ErrorKind::Other),
                 message: error.message,
                 origin: if error.write { Origin::Write } else { Origin::Read },
             }),
@@ -255,7 +265,7 @@ impl TryFrom<RowsMessage> for Rows {
 }
 
 /// The wire number of each kind of SQL error. An unknown number comes from a newer version.
-const KINDS: [(ErrorKind, u32); 14] = [
+const KINDS: [(ErrorKind, u32); 16] = [
     (ErrorKind::Sql, 1),
     (ErrorKind::Constraint, 2),
     (ErrorKind::NotAuthorized, 3),
@@ -270,13 +280,23 @@ const KINDS: [(ErrorKind, u32); 14] = [
     (ErrorKind::TooBig, 12),
     (ErrorKind::Other, 13),
     (ErrorKind::ConstraintKept, 14),
+    (ErrorKind::StepLimit, 15),
+    (ErrorKind::LockHoldLimit, 16),
 ];
+
+/// The kind under which releases before 0.10.0 know an error.
+fn general_kind(kind: ErrorKind) -> ErrorKind {
+    match kind {
+        ErrorKind::StepLimit => ErrorKind::Budget,
+        ErrorKind::LockHoldLimit => ErrorKind::Transaction,
+        _ => kind,
+    }
+}
 
 fn write_kind(kind: ErrorKind) -> u32 {
     KINDS.iter().find(|(known, _)| *known == kind).map_or(0, |(_, number)| *number)
 }
 
-fn read_kind(number: u32) -> ErrorKind {
-    let known = KINDS.iter().find(|(_, known)| *known == number);
-    known.map_or(ErrorKind::Other, |(kind, _)| *kind)
+fn read_kind(number: u32) -> Option<ErrorKind> {
+    KINDS.iter().find(|(_, known)| *known == number).map(|(kind, _)| *kind)
 }

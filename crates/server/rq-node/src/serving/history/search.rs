@@ -10,6 +10,7 @@ use std::{
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use prost::Message as _;
+use rq_api::error::Code;
 use rq_history::{
     Damaged, Filter, Page, Shape, Viewer, Write,
     document::{Criteria, HistoryRequest, WriteList},
@@ -140,7 +141,10 @@ impl<'a> Search<'a> {
         let lookup =
             self.scan(Filter { ids: vec![id], ..Filter::default() }, range, lookup).await?;
         lookup.shape.map(Some).ok_or_else(|| {
-            Error::Refused(format!("the history has no statements of write {id} to compare with"))
+            Error::Refused(
+                Code::InvalidRequest,
+                format!("the history has no statements of write {id} to compare with"),
+            )
         })
     }
 
@@ -321,5 +325,5 @@ fn feed_small_writes(
 }
 
 fn unreadable(error: impl std::fmt::Display) -> Error {
-    Error::Request(format!("cannot read the history: {error}"))
+    Error::internal(format!("cannot read the history: {error}"))
 }

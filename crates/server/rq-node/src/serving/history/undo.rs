@@ -6,6 +6,7 @@
 
 use bytes::Bytes;
 use prost::Message as _;
+use rq_api::error::Code;
 use rq_history::{
     Viewer, WriteId,
     document::{UndoOutcome, UndoReport, UndoRequest},
@@ -97,6 +98,7 @@ impl Undo<'_> {
             }
         }
         Err(Error::Request(
+            Code::Overloaded,
             "nothing was undone, because the schema or the cluster kept changing; try again"
                 .to_owned(),
         ))
@@ -198,7 +200,10 @@ impl Undo<'_> {
         writes.admit()?;
         // A change of the membership after this check makes the entry miss its base.
         if replication.consensus.rules() < (if entry.has_steps() { RULES_8 } else { UNDO }) {
-            return Err(Error::Refused("a member runs a version without this undo".to_owned()));
+            return Err(Error::Refused(
+                Code::NotImplemented,
+                "a member runs a version without this undo".to_owned(),
+            ));
         }
         let (bytes, limits) = (entry.encoded_len(), &base.options.limits);
         // The rows go into the log, the WAL and the database file.
@@ -251,6 +256,6 @@ impl Undo<'_> {
 
     fn local_failure(&self, fault: &LocalError) -> Error {
         self.transactions.state.engine.durability.record_failure(fault);
-        Error::Request(fault.to_string())
+        Error::local(fault)
     }
 }

@@ -112,12 +112,12 @@ impl Loads {
         step: ReplacementStep,
         marker: UnloggedMarker,
     ) -> Result<(), Error> {
-        let refused = |reason: &dyn std::fmt::Display| Error::Request(reason.to_string());
+        let refused = |reason: &dyn std::fmt::Display| Error::internal(reason.to_string());
         self.state.progress.wait_applied(marker.begun, CHUNK_TIMEOUT).await?;
         self.state.progress.admit_write()?;
         let incoming_loads = Arc::clone(&self.state.engine.incoming_loads);
         match step.part {
-            Part::Begin if !incoming_loads.is_open(step.load) => Err(refused(&NO_SUCH_LOAD)),
+            Part::Begin if !incoming_loads.is_open(step.load) => Err(Error::conflict(NO_SUCH_LOAD)),
             Part::Begin => {
                 let holders = marker.holders.clone();
                 blocking(move || {
@@ -130,7 +130,7 @@ impl Loads {
             Part::Bytes { .. } => {
                 let take = move || match incoming_loads.take(&step, marker.begun) {
                     Ok(StepOutcome::Done) => Ok(()),
-                    Ok(_) => Err(refused(&NO_SUCH_LOAD)),
+                    Ok(_) => Err(Error::conflict(NO_SUCH_LOAD)),
                     Err(error) => Err(refused(&error)),
                 };
                 blocking(take).await
@@ -178,7 +178,7 @@ impl Loads {
             }
             return Ok(());
         };
-        let failed = |error: io::Error| Error::Request(error.to_string());
+        let failed = |error: io::Error| Error::internal(error.to_string());
         // Repeating the last purge waits until that purge is durable.
         wait(|done| self.replication.log.purge(purged, done)).await.map_err(failed)?;
         let incoming_loads = Arc::clone(&self.state.engine.incoming_loads);

@@ -44,6 +44,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, future, stream};
+use rq_api::error::Code;
 use rq_sqlite::{AdoptError, CheckReport, OLDEST_RULES, ScriptError};
 use rq_sync::lock;
 use thiserror::Error;
@@ -250,7 +251,7 @@ impl Loads {
                 let condition = kept.map(|mark| LoadCondition { mark, is_restore: true });
                 return match self.send(&adopted, condition, route, progress).await {
                     Err(ReplacementError::Node(Error::DatabaseChanged)) => {
-                        Err(Error::Request(STALE_MARK.to_owned()).into())
+                        Err(Error::conflict(STALE_MARK).into())
                     }
                     sent => sent,
                 };
@@ -273,6 +274,7 @@ impl Loads {
         self.state.progress.check_open()?;
         if self.replication.consensus.rules() == OLDEST_RULES {
             return Err(Error::Request(
+                Code::NotImplemented,
                 "this cluster has not finished upgrading: run the newer version on all nodes first"
                     .to_owned(),
             ));
@@ -292,7 +294,7 @@ impl Loads {
         loop {
             let mark = self.step(ReplacementStep::new(0, Part::ChangeMark), route).await?;
             if kept.is_some_and(|kept| kept != mark) {
-                return Err(Error::Request(STALE_MARK.to_owned()).into());
+                return Err(Error::conflict(STALE_MARK).into());
             }
             let mut run = match early.take().filter(|early| early.mark == mark) {
                 Some(early) => early,
@@ -442,7 +444,7 @@ impl Loads {
     ) -> Result<u64, Error> {
         let path = adopted.file.path();
         let failed =
-            |error: io::Error| Error::Request(format!("reading {}: {error}", path.display()));
+            |error: io::Error| Error::internal(format!("reading {}: {error}", path.display()));
         if direct.is_some_and(DirectTransfer::is_alone)
             && self.state.engine.incoming_loads.is_whole(load)
         {

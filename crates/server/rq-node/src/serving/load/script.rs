@@ -59,7 +59,7 @@ impl Loads {
         self.writes.kind.check_accepts_sql()?;
         if self.state.progress.damage.is_reported() {
             let work = "a long script, which runs on a copy of that database,";
-            return Err(Error::Request(damage::refusal(work, &self.base.identity.name)).into());
+            return Err(Error::conflict(damage::refusal(work, &self.base.identity.name)).into());
         }
         let copy = self.reads.copy_database(CopyForm::Rollback, false, STEP_TIMEOUT).await?;
         let (path, is_complete) = (copy.path().to_owned(), Arc::default());

@@ -93,11 +93,11 @@ impl Loads {
         let comparing =
             move || incoming_loads.has_file(load, length, sum).map_err(ReplacementError::Read);
         if !blocking(comparing).await? {
-            return Err(Error::Request(NOT_STAGED.to_owned()).into());
+            return Err(Error::conflict(NOT_STAGED).into());
         }
         let condition = mark.map(|mark| LoadCondition { mark, is_restore: true });
         match self.commit(staged.last_step(), condition, route).await {
-            Err(Error::DatabaseChanged) => Err(Error::Request(STALE_MARK.to_owned()).into()),
+            Err(Error::DatabaseChanged) => Err(Error::conflict(STALE_MARK).into()),
             committed => Ok(committed?),
         }
     }

@@ -70,8 +70,8 @@ impl Loads {
                 self.writes.hosting.wait_until_visible(index).await;
                 Ok(index)
             }
-            Some(LoadOutcome::Aborted) if matches!(error, Error::Request(_) | Error::DatabaseChanged) => Err(error),
-            Some(LoadOutcome::Aborted) => Err(Error::Request(NO_SUCH_LOAD.to_owned())),
+            Some(LoadOutcome::Aborted) if matches!(error, Error::Request(..) | Error::DatabaseChanged) => Err(error),
+            Some(LoadOutcome::Aborted) => Err(Error::conflict(NO_SUCH_LOAD)),
             None => Err(Error::OutcomeUnknown(
                 "no response to the last step of the load: check whether the database has the new data".to_owned(),
             )),
@@ -170,7 +170,8 @@ impl Loads {
         }
         match proposed.outcome.error {
             None => Ok(proposed.index),
-            Some(reason) => Err(Error::Request(reason)),
+            // A step is never skipped, so it can only have met a load that was given up.
+            Some(error) => Err(Error::conflict(error.message)),
         }
     }
 

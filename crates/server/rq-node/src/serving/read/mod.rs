@@ -31,6 +31,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rq_api::error::Code;
+use rq_sql::sqlite_messages::is_syntax_error;
 use rq_sql::{
     Outcome, ResultSink, Statement,
     classify::{Kind, kind},
@@ -112,11 +114,7 @@ impl Reads {
                 Outcome::Error(error) => Some(error.message),
                 Outcome::Empty | Outcome::Done { .. } | Outcome::Rows(_) => None,
             });
-        Ok(message.filter(|message| {
-            ["syntax error", "incomplete input", "unrecognized token"]
-                .iter()
-                .any(|reason| message.contains(reason))
-        }))
+        Ok(message.filter(|message| is_syntax_error(message)))
     }
 
     /// Whether every statement may run on a reader. SQLite decides this on a reader connection: on this worker if one
@@ -532,10 +530,10 @@ fn read_error(error: QueryError) -> Error {
         QueryError::NoConnectionInTime => Error::DeadlineExceeded,
         QueryError::Closed => Error::NotOpen,
         QueryError::TransactionOver => Error::ReadTransactionExpired,
-        error @ (QueryError::Cancelled
-        | QueryError::SnapshotClosed
-        | QueryError::Yielded
-        | QueryError::Transaction(_)
-        | QueryError::Local(_)) => Error::Request(error.to_string()),
+        QueryError::Cancelled | QueryError::SnapshotClosed | QueryError::Yielded => {
+            Error::Request(Code::Cancelled, error.to_string())
+        }
+        QueryError::Transaction(message) => Error::Request(Code::SqliteFailure, message),
+        QueryError::Local(fault) => Error::local(&fault),
     }
 }

@@ -68,9 +68,7 @@ impl Transactions {
         }
         if call.action == Action::Commit {
             let (Some(transcript), Some(tag)) = (call.transcript, tag) else {
-                return Err(
-                    Error::Request("the commit lacks its transcript or tag".to_owned()).into()
-                );
+                return Err(Error::internal("the commit lacks its transcript or tag").into());
             };
             return self.commit_in_group(transcript, call.valid_at, tag).await;
         }

@@ -363,7 +363,7 @@ impl Coordinator {
         caller: &Caller,
     ) -> Result<StepResult, SessionError> {
         let result = self.call(action, caller).await?;
-        Ok(result.ok_or_else(|| Error::Request("the leader returned no result".to_owned()))?)
+        Ok(result.ok_or_else(|| Error::internal("the leader returned no result"))?)
     }
 
     /// Calls the leader until `action` is done. A statement that has run is appended to the transcript.

@@ -82,6 +82,11 @@ fn with_code(code: i32, message: String) -> StatementError {
     StatementError { code, kind: ErrorKind::Transaction, message }
 }
 
+fn lock_hold_limit(message: String) -> SessionError {
+    let kind = ErrorKind::LockHoldLimit;
+    SessionError::Aborted(StatementError { code: SQLITE_BUSY, kind, message })
+}
+
 /// The error for a failed revalidation. Applications search for SQLite's words, "database is locked".
 pub(super) fn conflict() -> SessionError {
     let message = "database is locked: another write changed data that this transaction had read, so it was rolled \
@@ -149,7 +154,7 @@ pub(super) fn held_too_long(limit: Duration) -> SessionError {
         "the transaction was rolled back, because it held the write lock for {limit:?} while other writes waited \
          (-limit-lock-hold); split it into shorter ones, or add /lock/hold/ to the URL of a migration"
     );
-    SessionError::Aborted(with_code(SQLITE_BUSY, message))
+    lock_hold_limit(message)
 }
 
 /// Like [`held_too_long`], for a transaction with `/lock/hold/`.
@@ -167,7 +172,7 @@ pub(super) fn revalidated_too_long(limit: Duration) -> SessionError {
         "the transaction was rolled back, because running its statements again after other writes has taken \
          {limit:?} (-limit-lock-hold); run slow queries outside of it, or add /lock/hold/ to the URL"
     );
-    SessionError::Aborted(with_code(SQLITE_BUSY, message))
+    lock_hold_limit(message)
 }
 
 /// The error for a transaction that an operator has aborted.
@@ -193,12 +198,15 @@ mod tests {
             (held_beyond_idle_limit(limit), false),
             (lock_timeout(limit), false),
         ] {
-            let message = error.to_string();
+            let (SessionError::Aborted(error) | SessionError::Statement(error)) = error else {
+                panic!("not the error of a statement")
+            };
             assert_eq!(
-                LoggedError(&message).code() == LoggedError::LOCK_HOLD,
+                LoggedError::code(error.kind) == LoggedError::LOCK_HOLD,
                 has_code,
-                "{message}"
+                "{error}"
             );
+            assert_eq!(rq_text::older_releases::is_lock_hold_limit(&error.message), has_code);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Holds the write lock for the node's own work, such as an undo, instead of a client's transaction.
 
+use rq_api::error::Code;
 use rq_security::Credentials;
 
 use super::{
@@ -34,7 +35,7 @@ impl Transactions {
             Ok(in_use) => Ok(HeldLock { lock: &self.lock, id, _in_use: in_use }),
             Err(SessionError::Node(error)) => Err(error),
             Err(SessionError::Statement(error) | SessionError::Aborted(error)) => {
-                Err(Error::Request(error.message))
+                Err(Error::Request(Code::TimeoutBeforeProposal, error.message))
             }
         }
     }

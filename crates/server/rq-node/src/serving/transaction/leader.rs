@@ -374,7 +374,7 @@ impl Transactions {
                 self.state.engine.durability.record_failure(&fault);
                 match fault.kind {
                     LocalKind::DiskFull => self.state.progress.disk_full().into(),
-                    _ => Error::Request(fault.to_string()).into(),
+                    _ => Error::local(&fault).into(),
                 }
             }
         }
@@ -413,10 +413,11 @@ impl Transactions {
                 Ok(Reply::Committed(None))
             }
             Some(_) if !follows_base => Ok(Reply::SendTranscript),
-            Some(reason) => {
-                let is_cancelled = Error::of_entry(reason.clone()) == Error::Cancelled;
+            Some(error) => {
+                // The result code of a failed statement would suggest that the transaction continues.
+                let is_cancelled = error.kind == ErrorKind::Cancelled;
                 let kind = if is_cancelled { ErrorKind::Cancelled } else { ErrorKind::Other };
-                Err(SessionError::Aborted(StatementError::new(kind, reason)))
+                Err(SessionError::Aborted(StatementError::new(kind, error.message)))
             }
         }
     }

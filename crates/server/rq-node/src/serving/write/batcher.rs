@@ -547,7 +547,7 @@ impl BatchLoop {
             }
             match item {
                 WriteItem::Conditional(.., mark) if mark != self.write_count.mark() => {
-                    waiter.respond(Err(Error::Request(STALE_MARK.to_owned())));
+                    waiter.respond(Err(Error::conflict(STALE_MARK)));
                     continue;
                 }
                 WriteItem::Request(request, _)

@@ -6,7 +6,7 @@
 use futures_util::future::join_all;
 
 use super::Writes;
-use crate::{Error, replication::rpc::client::CONTACT_TIMEOUT};
+use crate::replication::rpc::client::CONTACT_TIMEOUT;
 
 impl Writes {
     /// The node IDs of the reachable members that report damage. Releases before 0.10.0 do not tell.
@@ -35,7 +35,6 @@ pub(crate) fn refusal(work: &str, node: &str) -> String {
 }
 
 /// The refusal of a shrink or a `VACUUM`. Damage on a full disk needs a way out.
-pub(crate) fn refusal_to_compact(work: &str, node: &str) -> Error {
-    let advice = "If the disk is too full for that, use rqctl shrink --force";
-    Error::Refused(format!("{}. {advice}", refusal(work, node)))
+pub(crate) fn refusal_to_compact(work: &str, node: &str) -> String {
+    format!("{}. If the disk is too full for that, use rqctl shrink --force", refusal(work, node))
 }

@@ -27,6 +27,7 @@ use std::{
     time::Duration,
 };
 
+use rq_api::error::Code;
 use rq_sql::{
     Outcome, Statement,
     classify::{Kind, Target, kind},
@@ -115,7 +116,10 @@ impl Writes {
                 accepted(self.batcher.propose_unless_changed(request, tag, mark).await?)?
             }
             Some(_) if tag.is_some() => {
-                return Err(Error::Refused("a tagged write must fit into one entry".to_owned()));
+                return Err(Error::Refused(
+                    Code::InvalidRequest,
+                    "a tagged write must fit into one entry".to_owned(),
+                ));
             }
             Some(parts) => self.propose_parts(&request, parts, timeout).await?,
             None => self.propose_one(request, tag, timeout).await?,
@@ -203,6 +207,7 @@ impl Writes {
             return Err(Error::LeaderNotFound);
         }
         Err(Error::Refused(
+            Code::NotImplemented,
             "interactive transactions, and writes by libSQL clients, need rq 0.2.0 or later on every member of the \
              cluster: finish the upgrade (rqctl status shows the versions)"
                 .to_owned(),
@@ -216,7 +221,7 @@ impl Writes {
                 Outcome::Rows(rows) => (rows.rows.len() as u64, None),
                 Outcome::Done { rows_affected, .. } => (rows_affected.unwrap_or_default(), None),
                 Outcome::Empty => (0, None),
-                Outcome::Error(error) => (0, Some(error.message.clone())),
+                Outcome::Error(error) => (0, Some(error.clone())),
             };
             self.base.metrics.execution_errors.add(error.is_some().into());
             self.shapes.count(
@@ -236,7 +241,8 @@ impl Writes {
     ) -> Result<ProposalOutcome, Error> {
         if matches!(maintenance, Maintenance::Vacuum { .. }) {
             if let Some(node) = Box::pin(self.damaged_members()).await.first() {
-                return Err(damage::refusal_to_compact("VACUUM", node));
+                let refusal = damage::refusal_to_compact("VACUUM", node);
+                return Err(Error::Request(Code::NotAuthorizedStatement, refusal));
             }
             Box::pin(self.space.check_vacuum()).await?;
         }
@@ -293,7 +299,7 @@ impl Writes {
             }
             last = Some(proposed);
         }
-        let mut proposed = last.ok_or_else(|| Error::Request("nothing to run".to_owned()))?;
+        let mut proposed = last.ok_or_else(|| Error::internal("nothing to run"))?;
         proposed.outcome.results = results.into_iter().flatten().collect();
         Ok(proposed)
     }

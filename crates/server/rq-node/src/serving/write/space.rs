@@ -13,6 +13,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use rq_api::error::Code;
 use rq_sql::{
     Statement,
     access::{Access, access, frees_space},
@@ -155,7 +156,7 @@ impl ClusterSpace {
         if let Some(limit) = &mut allowance.space {
             let exceeded = limit.exceeded(self.state.progress.database_bytes());
             if bytes > SMALL_ENTRY_BYTES.max(exceeded.free / 2) {
-                return Err(Error::Request(exceeded.to_string()));
+                return Err(Error::Request(Code::BudgetExceeded, exceeded.to_string()));
             }
             limit.capacity = limit.capacity.saturating_sub(bytes);
         }

@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     fn outcome(error: &str) -> RequestOutcome {
-        RequestOutcome { error: Some(error.to_owned()), ..RequestOutcome::default() }
+        RequestOutcome::failure(rq_sql::ErrorKind::Other, error)
     }
 
     #[test]

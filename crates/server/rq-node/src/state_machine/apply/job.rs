@@ -63,14 +63,12 @@ impl Job {
 
     /// The outcome if the entry is skipped. Each request needs its own error: without an outcome, a write would count
     /// as lost and a transaction as committed.
-    pub(super) fn skipped(&self, error: &Error) -> Applied {
+    pub(super) fn skipped(&self, outcome: RequestOutcome) -> Applied {
         let count = match self.entry().operation {
             Operation::Batch(requests) => requests.len(),
             Operation::Group(members) => members.len(),
             _ => 1,
         };
-        let outcome =
-            RequestOutcome { error: Some(error.to_string()), ..RequestOutcome::default() };
         Applied { requests: vec![outcome; count] }
     }
 

@@ -307,15 +307,14 @@ impl Worker {
                     return Ok(parked);
                 }
                 let (index, excerpt) = (job.id.index, job.excerpt());
-                let error = self.parking.skip_error(index);
-                if error == Error::Cancelled {
+                if self.parking.was_cancelled(index) {
                     self.metrics.writes_cancelled.add(1);
                     tracing::info!(component = "store", "entry {index} ({excerpt}) was cancelled");
                 } else {
                     self.metrics.entries_skipped.add(1);
                     tracing::warn!(component = "store", "entry {index} ({excerpt}) was skipped");
                 }
-                Ok(JobOutcome::Applied(job.skipped(&error)))
+                Ok(JobOutcome::Applied(job.skipped(self.parking.skip_outcome(index))))
             }
         }
     }
@@ -384,7 +383,9 @@ impl Worker {
             parked @ JobOutcome::Parked(_) => return Ok(parked),
         };
         if has_forgotten || command.is_some_and(|command| command.step().is_some()) {
-            applied.requests = vec![RequestOutcome { error: refused, ..RequestOutcome::default() }];
+            let outcome =
+                refused.map(|reason| RequestOutcome::failure(rq_sql::ErrorKind::Other, reason));
+            applied.requests = vec![outcome.unwrap_or_default()];
         }
         Ok(JobOutcome::Applied(applied))
     }

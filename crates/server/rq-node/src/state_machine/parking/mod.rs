@@ -12,6 +12,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use rq_sql::ErrorKind;
+use rq_sqlite::RequestOutcome;
 use rq_sqlite::{Skips, Writer};
 use rq_storage::{read_small, replace_small};
 use rq_sync::lock;
@@ -340,13 +342,18 @@ impl Parking {
         lock(&self.state).skips.indexes.contains(&index)
     }
 
-    /// The error of each request of a skipped entry.
-    pub(crate) fn skip_error(&self, index: u64) -> Error {
-        if lock(&self.state).skips.cancelled.contains(&index) {
-            Error::Cancelled
+    /// The outcome of each request of a skipped entry.
+    pub(crate) fn skip_outcome(&self, index: u64) -> RequestOutcome {
+        if self.was_cancelled(index) {
+            RequestOutcome::failure(ErrorKind::Cancelled, Error::Cancelled.to_string())
         } else {
-            Error::Request(SKIPPED.to_owned())
+            RequestOutcome::failure(ErrorKind::Other, SKIPPED)
         }
+    }
+
+    /// Whether an entry was skipped because a user has cancelled it.
+    pub(crate) fn was_cancelled(&self, index: u64) -> bool {
+        lock(&self.state).skips.cancelled.contains(&index)
     }
 
     /// The report for other nodes. It covers every applied index that was read before this call.

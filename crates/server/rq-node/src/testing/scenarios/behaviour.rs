@@ -211,10 +211,10 @@ async fn a_disallowed_pragma_fails_the_whole_request() {
     done(&node, &["CREATE TABLE t (x)"]).await;
     let statements = ["INSERT INTO t VALUES (1)", "PRAGMA journal_mode = DELETE"];
     let error = node.execute_here(write(&statements)).await.unwrap_err();
-    assert!(matches!(error, Error::Refused(_)), "{error}");
+    assert!(matches!(error, Error::Refused(..)), "{error}");
     let read = reading("PRAGMA wal_checkpoint(TRUNCATE)", Level::None);
     let error = node.query_here(read, ValueCollector::default()).await.unwrap_err();
-    assert!(matches!(error, Error::Refused(_)), "{error}");
+    assert!(matches!(error, Error::Refused(..)), "{error}");
     assert_eq!(number(&node, "SELECT count(*) FROM t").await, 0);
     node.shutdown().await;
 }

@@ -3,6 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use rq_archive::{At, Catalog, Error, Found, Point, find_last};
+use rq_sql::sqlite_messages::{missing_column, missing_table};
 use rq_sql::{Column, End, ErrorKind, ResultSink, SinkError, SqlError, Statement, ValueRef};
 use rq_sqlite::Query;
 use rq_terminal::{
@@ -115,7 +116,7 @@ fn search(catalog: &mut Catalog, sql: &str, at: At, scratch: &Path) -> Result<Se
 /// Whether a table or column does not exist at a point. That makes the query false: it may have been dropped.
 fn is_missing_object(error: &SqlError) -> bool {
     error.kind == ErrorKind::Sql
-        && ["no such table", "no such column"].iter().any(|it| error.message.starts_with(it))
+        && missing_table(&error.message).or(missing_column(&error.message)).is_some()
 }
 
 /// Receives the result of the query.

@@ -20,6 +20,7 @@ use rq_terminal::{
     status_line::Phase,
     terminal::{self, Danger},
 };
+use rq_text::older_releases;
 use rq_undo::plan::advice::ways;
 use serde_json::json;
 
@@ -82,7 +83,7 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, UndoFai
                 Danger::Severe(report.newest.unwrap_or_default().to_string())
             }
             _ => {
-                let is_irreversible = report.refusal.as_ref().is_some_and(Refusal::is_irreversible);
+                let is_irreversible = report.refusal.as_ref().and_then(obstacle).is_some();
                 let result = stop(context, &client, &request, report).await;
                 return result.map_err(|failure| UndoFailure { failure, is_irreversible });
             }
@@ -185,17 +186,17 @@ async fn send(
     })
 }
 
-/// Whether a node before 0.8.0 has rejected `fill`. Such a node uses codes that other errors share,
-/// so its text, which can no longer change, must tell them apart.
+/// Why no other options could undo the chosen writes, if that is the cause of a refusal.
+pub(crate) fn obstacle(refusal: &Refusal) -> Option<&str> {
+    refusal.obstacle.as_deref().or_else(|| older_releases::undo_obstacle(&refusal.message))
+}
+
+/// Whether a node before 0.8.0 has rejected `fill`. Such a node uses codes that other errors share.
 fn is_fill_unknown(error: &Error) -> bool {
     let Error::Refused { code, message, .. } = error else { return false };
-    match code {
-        // The node that has received the request is old.
-        Some(Code::InvalidRequest) => message.contains("unknown field `fill`"),
-        // Only the leader is old, and cannot decode the forwarded request.
-        Some(Code::TransactionMisuse) => message.contains("malformed request for the history"),
-        _ => false,
-    }
+    // If only the leader is old, the code is that of the release which has forwarded the request.
+    matches!(code, Some(Code::InvalidRequest | Code::TransactionMisuse | Code::SqliteFailure))
+        && older_releases::is_unknown_fill(message)
 }
 
 /// Returns the plan of an undo, and changes nothing.

@@ -151,8 +151,13 @@ fn of_member(member: &Member) -> Vec<Finding> {
     let mut findings: Vec<_> =
         state.impairments.iter().filter_map(|impairment| of_impairment(id, impairment)).collect();
     for warning in &state.warnings {
-        let kind = rq_health::warnings::check(warning).name();
-        findings.push(Finding::of_node(kind, id, warning, format!("node {id}: {warning}")));
+        let text = &warning.text;
+        findings.push(Finding::of_node(
+            warning.check().name(),
+            id,
+            text,
+            format!("node {id}: {text}"),
+        ));
     }
     for (is_set, flag) in
         [(state.archive.is_some(), "-archive"), (state.makes_backups, "-auto-backup")]

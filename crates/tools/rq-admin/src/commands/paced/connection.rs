@@ -12,6 +12,7 @@ use rq_api::{
 };
 use rq_client::{Client, Effect, Statement};
 use rq_history::WriteId;
+use rq_sql::sqlite_messages::is_foreign_key_violation;
 use rq_terminal::{
     failure::{Exit, Failure, of_code},
     results::rows,
@@ -260,7 +261,7 @@ impl RequestError {
     /// own message must tell the kind. rqlite sends no code.
     pub(crate) fn violates_foreign_key(&self) -> bool {
         matches!(self.code, Some(Code::ConstraintViolation) | None)
-            && self.failure.message.contains("FOREIGN KEY constraint failed")
+            && is_foreign_key_violation(&self.failure.message)
     }
 }
 

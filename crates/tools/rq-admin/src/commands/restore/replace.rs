@@ -10,13 +10,14 @@ use rq_api::{
 use rq_client::{Client, Error, Upload};
 use rq_health::history::History;
 use rq_rows::migration::Refusal;
-use rq_sqlite::ScriptError;
+use rq_sql::sqlite_messages;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::{Progress, WithProgress},
     status_line::Phase,
     terminal::{Danger, warn},
 };
+use rq_text::older_releases;
 use serde_json::json;
 
 use super::{
@@ -274,7 +275,7 @@ async fn commit(
         };
         // A conditional load that was rejected has changed nothing, so any data is another client's.
         let is_rejected = kept.mark.is_some()
-            && matches!(sent, Err(Failure { exit: Exit::Invalid | Exit::Sql, .. }));
+            && matches!(sent, Err(Failure { exit: Exit::Invalid | Exit::Sql | Exit::Refused, .. }));
         if is_rejected && matches!(is_overtaken().await, Ok(true)) {
             Ok(false)
         } else {
@@ -433,9 +434,9 @@ async fn run_script(
         unless_stopped(sending, rest).await
     };
     sent.map_err(|mut failure| {
-        if is_dump && failure.message.contains("already exists") {
+        if is_dump && sqlite_messages::is_name_taken(&failure.message) {
             failure.message.push_str("\nTo replace the current data with this dump, use rqctl restore run");
-        } else if rq_sql::export::is_missing_parent(&failure.message) {
+        } else if sqlite_messages::is_missing_parent(&failure.message) {
             failure.message.push_str("\nTo load rows without checking their foreign keys, begin the script with PRAGMA foreign_keys=OFF;");
         }
         failure
@@ -457,7 +458,7 @@ pub(crate) async fn send_script(
     for result in received.results {
         if let StatementResult::Error { message, .. } = result {
             // An error with a line number means that the server rolled back.
-            let stands = if ScriptError::is_statement_failure(&message) {
+            let stands = if older_releases::is_script_rolled_back(&message) {
                 "Nothing was changed"
             } else {
                 "Earlier statements were applied, unless the script is enclosed in BEGIN and COMMIT"
@@ -479,6 +480,8 @@ async fn report_script(context: &Context, client: &Client, name: &str) -> Result
 /// code.
 fn refusal(error: Error, name: &str, of_file: Exit) -> Failure {
     match error {
+        // The file is not at fault if the request conflicts with the state of the cluster.
+        Error::Refused { status: 409, message, .. } => Failure::new(Exit::Refused, message),
         Error::Refused {
             code: Some(Code::InvalidRequest),
             outcome: Outcome::NotDone,

@@ -10,6 +10,7 @@ use rq_api::{
     results::{Cell, StatementResult},
 };
 use rq_client::{Client, Statement, Upload};
+use rq_sql::sqlite_messages::is_name_taken;
 use rq_sql::{literal::quote_text, schema::ObjectKind};
 use rq_sqlite::{RestoreImpact, TableRestore, TableRows};
 use rq_terminal::{
@@ -307,7 +308,7 @@ async fn send(
     loaded?.results.into_iter().try_for_each(|result| match result {
         StatementResult::Error { message, .. } => {
             // A table that was renamed keeps the names of its indexes and triggers.
-            let advice = if message.contains("already exists") {
+            let advice = if is_name_taken(&message) {
                 "\nDrop that object first, or restore the table under another name with --as"
             } else {
                 ""

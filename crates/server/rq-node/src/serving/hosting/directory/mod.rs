@@ -94,7 +94,9 @@ pub(crate) fn reply(result: CallResult) -> Result<DirectoryReply, Error> {
         Ok(outcome) => outcome,
         Err(CallError::Fenced(reason)) => DirectoryOutcome::Fenced(reason),
         Err(CallError::Rejected(rejection)) => DirectoryOutcome::Rejected(rejection),
-        Err(CallError::Statement(error)) => return Err(Error::Request(error.message)),
+        Err(CallError::Statement(error)) => {
+            return Err(Error::Request(error.kind.into(), error.message));
+        }
         Err(CallError::Node(error)) => return Err(error),
     };
     Ok(DirectoryReply { outcome: Some(outcome) })
@@ -300,7 +302,7 @@ impl Directories {
         let request = EntryRequest { mode: Mode::Execute, transaction: true, statements };
         let outcome = writes.batcher.propose(request, None, None).await?.outcome;
         if let Some(error) = outcome.error {
-            return Err(Error::Request(error).into());
+            return Err(Error::of_entry(error).into());
         }
         outcome.results.into_iter().try_fold(None, |_, result| Ok(rows(result)?.pop()))
     }

@@ -110,7 +110,7 @@ impl Mounts {
                 None => return Ok(result.index),
                 Some(_) if result.index != base + 1 => {}
                 // The entry failed on every member, and was skipped.
-                Some(reason) => return Err(CommitFailure::Final(rejected(reason))),
+                Some(error) => return Err(CommitFailure::Final(rejected(error.message))),
             }
         }
         Err(Error::Overloaded.into())
@@ -192,7 +192,7 @@ fn check(
         Err(PageRejection::Invalid(reason)) => reject(RejectionKind::Other, &reason),
         Err(PageRejection::Local(fault)) => {
             engine.durability.record_failure(&fault);
-            Err(Error::Request(fault.to_string()).into())
+            Err(Error::local(&fault).into())
         }
     }
 }

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use rq_api::error::Code;
 use rq_mount_protocol::{Action, MountCall, POLL_TIME, PageStreamHeader, PagesRequest};
 use rq_sqlite::{EntryId, PageReadError, PageReader, PageSnapshot, Sums, lock_page};
 use rq_storage::Execution;
@@ -183,12 +184,16 @@ impl Mounts {
     fn spool(&self, spool: Option<Spool>, bytes: &[u8]) -> Result<Spool, Error> {
         let floor = self.base.options.limits.free_bytes_min.saturating_add(16 * bytes.len() as u64);
         if let Some(free) = self.state.engine.free_bytes_for(floor).filter(|free| *free < floor) {
-            return Err(Error::Request(format!(
-                "only {free} bytes are free for a temporary copy of the pages that the mount lacks; free disk space \
+            return Err(Error::Request(
+                Code::DiskFull,
+                format!(
+                    "only {free} bytes are free for a temporary copy of the pages that the mount lacks; free disk space \
                  on this node"
-            )));
+                ),
+            ));
         }
-        let failed = |error| Error::Request(format!("cannot write the pages for a mount: {error}"));
+        let failed =
+            |error| Error::internal(format!("cannot write the pages for a mount: {error}"));
         let (name, mut file) = match spool {
             Some(spool) => spool,
             None => {
@@ -207,8 +212,6 @@ type Spool = (ScratchFile, rq_sqlite::PacedFile);
 fn read_error(error: PageReadError) -> Error {
     match error {
         PageReadError::Interrupted => Error::NotReady,
-        PageReadError::Local(fault) | PageReadError::NotInWalMode(fault) => {
-            Error::Request(fault.to_string())
-        }
+        PageReadError::Local(fault) | PageReadError::NotInWalMode(fault) => Error::local(&fault),
     }
 }

@@ -180,7 +180,7 @@ async fn an_unauthorized_request_is_rejected_before_it_is_decoded() {
     let refused = RpcResponse::decode(cluster.given(node, execute("another")).await).unwrap();
     assert!(matches!(failure(&refused), Some(Error::Membership(_))), "{refused:?}");
     let malformed = RpcResponse::decode(cluster.given(node, execute(&id)).await).unwrap();
-    assert!(matches!(failure(&malformed), Some(Error::Request(_))), "{malformed:?}");
+    assert!(matches!(failure(&malformed), Some(Error::Request(..))), "{malformed:?}");
     let append = Stranger { cluster: id, append: b"\xff\xff".to_vec(), execute: vec![] };
     let refused = cluster.given(node, tagged(RAFT, &append)).await;
     let text = String::from_utf8_lossy(&refused);

@@ -390,7 +390,7 @@ async fn sessions_write_only_when_all_members_know_their_rules() {
     let mut client = Client::new(&cluster.members[1].node);
     for sql in ["BEGIN", "CREATE TABLE t (n)"] {
         let refused = client.try_run(sql).await;
-        assert!(matches!(refused, Err(SessionError::Node(Error::Refused(_)))), "{refused:?}");
+        assert!(matches!(refused, Err(SessionError::Node(Error::Refused(..)))), "{refused:?}");
     }
     assert_eq!(client.value("SELECT 1").await, Value::Integer(1));
     cluster.close().await;

@@ -106,7 +106,7 @@ impl Story {
 }
 
 fn skipped() -> Result<(), Error> {
-    Err(Error::Request(SKIPPED.to_owned()))
+    Err(Error::Request(rq_api::error::Code::SqliteFailure, SKIPPED.to_owned()))
 }
 
 #[test]

@@ -16,6 +16,7 @@ use rq_api::{
 use rq_client::{Client, Request, Statement};
 use rq_sql::messages::LoggedError;
 use rq_terminal::failure::{Exit, Failure};
+use rq_text::older_releases;
 use serde_json::Value;
 
 use super::setup::ClusterSetup;
@@ -58,7 +59,7 @@ pub(super) async fn start(
     let all_flags: Vec<_> = flags.iter().copied().chain(compatibility.as_deref()).collect();
     let node = match TemporaryNode::start_with_memory(rqd, &all_flags, setup.memory_bytes).await {
         // An `rqd` of that release, or of an earlier one, neither knows nor needs the flag's value.
-        Err(failure) if failure.message.contains("stay-compatible") => {
+        Err(failure) if older_releases::refuses_stay_compatible(&failure.message) => {
             TemporaryNode::start_with_memory(rqd, &flags, setup.memory_bytes).await?
         }
         started => started?,
@@ -156,7 +157,9 @@ fn code_of<'a>(event: &'a Value, error: &str) -> &'a str {
     match event["fields"]["code"].as_str() {
         Some(code) => code,
         // An `rqd` before 0.9.0 logs no code, so only its text can tell.
-        None => LoggedError(error).code(),
+        None if older_releases::is_step_limit(error) => LoggedError::WRITE_STEPS,
+        None if older_releases::is_lock_hold_limit(error) => LoggedError::LOCK_HOLD,
+        None => "other",
     }
 }
 

@@ -79,8 +79,11 @@ fn findings(
     now: Timestamp,
 ) -> Vec<Problem> {
     // The review reports these itself, with their remedies.
+    let states = cluster.members.iter().flat_map(|member| &member.state);
+    let mut reviewed: Vec<_> = states.flat_map(|state| &state.warnings).collect();
+    reviewed.retain(|warning| warning.kind == WarningKind::OpenAddress);
     let is_reviewed =
-        |problem: &Problem| WarningKind::of(&problem.what) == Some(WarningKind::OpenAddress);
+        |problem: &Problem| reviewed.iter().any(|warning| problem.what.starts_with(&warning.text));
     let mut findings: Vec<_> = problems.into_iter().filter(|it| !is_reviewed(it)).collect();
     findings.extend(review::review(cluster, args.max_age, now));
     let failed: Vec<Check> =
