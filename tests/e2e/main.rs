@@ -12,6 +12,9 @@
 /// The HTTP contract, as scripts in `http/`.
 mod http;
 
+/// Messages whose wording the last release relies on.
+mod released_phrases;
+
 /// SQL behaves as in plain SQLite; the cases are in `like_sqlite/`.
 mod like_sqlite;
 

@@ -1,7 +1,8 @@
 //! Everything that the last release offered still exists, and nothing optional has become required.
 //!
 //! Each part of the interface is read from the same files at the release's commit and in the working
-//! tree, so no program of the release is needed. `.ci/semver` checks the API of `rq-client`.
+//! tree. Only the JSON of `rqctl` needs the programs of the release. `.ci/semver` checks the API of
+//! `rq-client`.
 
 use std::{collections::BTreeSet, process::Command};
 
@@ -10,10 +11,12 @@ use rq_tests::binaries::workspace_root;
 use crate::{Suite, clients::tool};
 
 mod commands;
+mod errors;
+mod json;
 mod metrics;
 mod openapi;
 
-/// The commit of the last release, 0.8.0. `.ci/semver` reads this line too.
+/// The commit of the last release, 0.9.0. `.ci/semver` reads this line too.
 const LAST_RELEASE: &str = "92b43c0d13b99d55025f7ae071376084d0641bd1";
 
 /// The tests of this module.
@@ -26,6 +29,13 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite("compatibility::metrics", || assert_compatible(&METRICS)),
         suite("compatibility::metrics_of_rqctl", || assert_compatible(&TOOL_METRICS)),
         suite("compatibility::openapi", || assert_compatible(&OPENAPI)),
+        suite("compatibility::error_codes", || assert_compatible(&ERROR_CODES)),
+        suite("compatibility::exit_codes", || assert_compatible(&EXIT_CODES)),
+        Suite {
+            name: "compatibility::json_of_rqctl",
+            need: json::need,
+            run: json::keys_and_exit_codes_are_kept,
+        },
         suite("compatibility::breaking_changes_are_detected", breaking_changes_are_detected),
     ]
 }
@@ -75,6 +85,15 @@ const TOOL_METRICS: Part = Part {
 
 const OPENAPI: Part =
     Part { files: &["*/handlers/openapi.json"], lines: "^", parse: openapi::parse };
+
+const ERROR_CODES: Part = Part {
+    files: &["*/rq-api/src/error.rs"],
+    lines: r#"^    [A-Za-z]+ "[a-z_]+" [0-9]"#,
+    parse: errors::parse_error_codes,
+};
+
+const EXIT_CODES: Part =
+    Part { files: &["*/rq-terminal/src/failure.rs"], lines: "^", parse: errors::parse_exit_codes };
 
 impl Part {
     /// Returns the selected lines at a commit, or else in the working tree.
@@ -177,6 +196,10 @@ const BREAKING_EDITS: &[(&Part, &str, &str, &str)] = &[
     (&TOOL_METRICS, r#""lag_seconds""#, r#""lag""#, "missing: metric lag_seconds (definition 1)"),
     (&TOOL_METRICS, r#""rq_batch""#, r#""rq_job""#, "missing: prefix rq_batch"),
     (&TOOL_METRICS, r#"("destination", "#, r#"("to", "#, "missing: label destination"),
+    (&ERROR_CODES, r#""overloaded""#, r#""busy""#, r#"missing: error "overloaded", NotDone, retryable: true"#),
+    (&ERROR_CODES, "507 NotDone true", "507 NotDone false", r#"missing: error "disk_full", NotDone, retryable: true"#),
+    (&EXIT_CODES, "Locked = 10", "Locked = 14", "missing: exit code 10 for Locked"),
+    (&EXIT_CODES, "| Code::DiskFull\n", "\n", "missing: exit code NotReady for the error DiskFull"),
     (&OPENAPI, r#""/db/execute""#, r#""/db/write""#, "missing: POST /db/execute"),
     (&OPENAPI, r#""post":"#, r#""put":"#, "missing: POST /db/execute"),
     (&OPENAPI, r#"Id": "execute""#, r#"Id": "write""#, r#"missing: POST /db/execute, operation ID "execute""#),

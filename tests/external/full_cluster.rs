@@ -40,6 +40,7 @@ macro_rules! isolated_suites {
 pub(crate) fn suites() -> Vec<Suite> {
     isolated_suites![
         a_delete_that_does_not_fit_fails_and_runs_in_batches,
+        a_request_that_does_not_fit_has_an_error_in_its_results,
         a_vacuum_needs_the_space_on_every_voter,
         a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again,
         the_runbook_frees_disks_that_the_application_has_filled,
@@ -130,6 +131,21 @@ fn a_delete_that_does_not_fit_fails_and_runs_in_batches() {
     // A batch of 10,240 rows changes 42 MB of pages, so the job must halve its batches.
     let batch = format!("rqctl batch '{SCATTERED_DELETE}' --yes --batch-time 1h --pause 1ms");
     cluster.desk.expect(&batch, 0, "14,000 rows of events deleted");
+    cluster.await_write_on_every_node();
+}
+
+/// Some clients read only the results, and would take an empty list for success.
+fn a_request_that_does_not_fit_has_an_error_in_its_results() {
+    let cluster = SmallCluster::start("4MiB");
+    (0..3).for_each(|number| cluster.leave_free(number, 30 * MB));
+    cluster.await_write_on_every_node();
+    let body = json!([["INSERT INTO small VALUES (?)", "x".repeat(20_000_000)]]).to_string();
+    for node in &cluster.nodes[..2] {
+        let response = node.post("/db/execute", body.clone());
+        assert_eq!(response.header("x-rq-error"), Some("budget_exceeded; outcome=not-done"));
+        let error = response.json()["results"][0]["error"].to_string();
+        assert!(error.contains("the request would write more than"), "{}", response.text());
+    }
     cluster.await_write_on_every_node();
 }
 

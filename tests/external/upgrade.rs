@@ -132,6 +132,7 @@ fn suites_with_todays_rules() -> Vec<Suite> {
         suite!("format_10", FORMAT_10, a_cluster_is_downgraded_without_the_flag, need_rqd),
         suite!("format_10", FORMAT_10, a_compatible_cluster_is_downgraded, need_rqd),
         suite!("format_10", FORMAT_10, mixed_versions_interoperate, need_rqd),
+        suite!("format_10", FORMAT_10, errors_cross_between_the_releases, need_rqd),
         suite!("format_10", FORMAT_10, one_command_upgrades_the_cluster, need_rqd),
         suite!("format_10", FORMAT_10, rolling_upgrade_under_load, need_rqd),
     ]
@@ -447,6 +448,49 @@ fn a_stored_shrink_continues(release: &Release) {
     rqctl(&["undo", expected["mistake"].as_str().unwrap()]);
     assert_eq!(Value::Array(node.rows("SELECT * FROM prices")), expected["prices"]);
     cluster.assert_equal_images();
+}
+
+/// An error of the leader reaches the client of a follower that runs the other release.
+fn errors_cross_between_the_releases(release: &Release) {
+    let directory = release.data();
+    let old = release.rqd().unwrap();
+    let flags = ["-limit-write-steps=100000"];
+    let mut cluster =
+        start_with_flags(release.port + 10, &directory.path().join("three"), &old, &flags);
+    cluster.node(0).execute(r#"["CREATE TABLE mixed (x UNIQUE)"]"#);
+    let endless = "INSERT INTO mixed WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n";
+    let future = r#"{"until": "2999-01-01T00:00:00Z"}"#;
+
+    // The first member stays the leader. So it is old in the first round, and new in the second.
+    for member in [1, 0] {
+        restart(&mut cluster, member, binaries::rqd(), &flags);
+        cluster.wait_settled();
+        for node in (0..3).map(|member| cluster.node(member)) {
+            for (path, body, status, code) in [
+                ("/db/execute", json!([endless]).to_string(), 200, "budget_exceeded"),
+                (
+                    "/db/execute",
+                    json!(["ATTACH 'a' AS a"]).to_string(),
+                    200,
+                    "not_authorized_statement",
+                ),
+                (
+                    "/db/execute",
+                    json!(["INSERT INTO mixed VALUES (1), (1)"]).to_string(),
+                    200,
+                    "constraint_violation",
+                ),
+                ("/db/history/forget", future.to_owned(), 400, "invalid_request"),
+            ] {
+                let response = node.post(path, body);
+                let expected = format!("{code}; outcome=not-done");
+                assert_eq!(
+                    (response.status, response.header("x-rq-error")),
+                    (status, Some(&*expected))
+                );
+            }
+        }
+    }
 }
 
 /// The archive of the watcher restores, and continues from another path.
