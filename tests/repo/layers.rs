@@ -610,6 +610,38 @@ fn the_map_shows_every_crate() {
     }
 }
 
+/// The directories whose code may read the system clock through jiff. None of them applies an entry, or runs in the
+/// simulation of a node.
+const READERS_OF_THE_CLOCK: &[&str] = &[
+    "bins",
+    "crates/backup/rq-archive",
+    "crates/backup/rq-backup",
+    "crates/backup/rq-blob",
+    "crates/base/rq-health",
+    "crates/hosting/rq-app",
+    "crates/server/rq-discovery",
+    "crates/server/rq-http",
+    "crates/server/rq-otlp",
+    "crates/tools",
+    "crates/xtask",
+    "tests",
+];
+
+/// `.clippy.toml` bans only the standard library's clock. To list jiff's there, each of these crates would have to
+/// allow the lint, and with it all other banned methods.
+#[test]
+fn only_the_outer_crates_read_the_clock_of_jiff() {
+    let may_read = |path: &Path| {
+        READERS_OF_THE_CLOCK.iter().any(|folder| path.starts_with(workspace_root().join(folder)))
+    };
+    for path in sources().into_iter().filter(|path| !may_read(path)) {
+        let code = fs::read_to_string(&path).unwrap();
+        for clock in ["Timestamp::now", "Zoned::now"] {
+            assert!(!code.contains(clock), "{} must get the time as an argument", path.display());
+        }
+    }
+}
+
 #[test]
 fn each_invariant_names_code_that_enforces_it() {
     let pages: Vec<_> = crate_folders().map(|folder| readme_of(&folder)).collect();
