@@ -149,10 +149,10 @@ impl Scene {
     /// Follows the runbook's section about a node without a backup.
     fn save_what_is_readable(&mut self, message: &str) {
         let commands = runbook_commands(&self.desk, message, "Save what is readable");
-        for command in commands.iter().filter(|command| !command.starts_with("kill")) {
-            if command.starts_with("rqd") {
+        for command in commands.iter().filter(|command| !command.ends_with("stop rqd")) {
+            if command.ends_with("start rqd") {
                 self.replace_node("");
-            } else {
+            } else if !command.ends_with("rqd.toml") {
                 self.desk.ok(command);
             }
         }
@@ -171,14 +171,18 @@ fn overwrite(directory: &Path, offset: usize, bytes: &[u8]) {
     file.write_all_at(bytes, offset as u64).unwrap();
 }
 
-/// The commands in one section of the runbook that a message names.
+/// The commands in one section of the runbook that a message names, for the node of a [`Scene`].
 #[track_caller]
 fn runbook_commands(desk: &Desk, message: &str, heading: &str) -> Vec<String> {
     let name = after(message, "rqctl runbook ");
     let runbook = desk.ok(&format!("rqctl runbook {name}"));
     let section = runbook.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
     let commands = section.lines().filter_map(|line| line.trim_start().strip_prefix("$ "));
-    let commands: Vec<_> = commands.map(str::to_owned).collect();
+    let adapt = |command: &str| {
+        let local = command.replace("ssh db1 sudo ", "").replace("/var/lib/rq", "node1");
+        local.replace("s3://my-bucket/prod", "archive").replace("--confirm prod", "--confirm 1")
+    };
+    let commands: Vec<_> = commands.map(adapt).collect();
     assert!(!commands.is_empty(), "{section}");
     commands
 }

@@ -8,11 +8,10 @@
 mod output;
 mod picture;
 mod rust_client;
-mod rust_transaction;
 mod session;
 
 use rq_tests::{
-    Node,
+    LONG_ELECTION_TIMEOUT, Node,
     manual::{blocks, documents, read},
 };
 
@@ -25,7 +24,9 @@ macro_rules! executed {
         $(
             #[test]
             fn $test() {
-                PageRun::new().run_document(concat!("man/", $name, ".md"), |_, _| {});
+                let session =
+                    if $name.starts_with("runbooks/") { practice(&[]) } else { PageRun::new() };
+                session.run_document(concat!("man/", $name, ".md"), |_, _| {});
             }
         )*
     };
@@ -34,12 +35,10 @@ macro_rules! executed {
 executed! {
     connecting "connecting",
     multi_region "multi-region",
-    clusters "clusters",
-    automation "automation",
+    nodes "nodes",
     history "history",
     schema "schema",
     diff "diff",
-    rehearse "rehearse",
     backups "backups",
     archive "archive",
     stores "stores",
@@ -54,32 +53,58 @@ executed! {
     changes "changes",
     local_reads "local-reads",
     troubleshooting "troubleshooting",
-    recovery "recovery",
     http_api "http-api",
     hrana "hrana",
-    backup_api "backup-api",
     sql "sql",
     shell "shell",
     rqctl "rqctl",
     console "console",
-    limits "limits",
     runbook_lost_node "runbooks/lost-node",
     runbook_lost_quorum "runbooks/lost-quorum",
     runbook_lost_cluster "runbooks/lost-cluster",
     runbook_lost_key "runbooks/lost-key",
-    runbook_damaged_file "runbooks/damaged-file",
     runbook_roll_back "runbooks/roll-back",
     runbook_full_disk "runbooks/full-disk",
     runbook_two_clusters "runbooks/two-clusters",
-    runbook_split_network "runbooks/split-network",
-    runbook_nightly_backup "runbooks/nightly-backup",
     runbook_upgrade "runbooks/upgrade",
     runbook_certificates "runbooks/certificates",
-    runbook_replace_disk "runbooks/replace-disk",
     runbook_new_cluster "runbooks/new-cluster",
     runbook_from_rqlite "runbooks/from-rqlite",
     runbook_from_sqlite "runbooks/from-sqlite",
     runbook_from_litestream "runbooks/from-litestream",
+}
+
+/// A session that has run the practice setup of the runbooks, without the hosts in `omitted`.
+fn practice(omitted: &[&str]) -> PageRun {
+    let mut session = PageRun::new();
+    session.map_ports("50");
+    for (host, http) in [("db1", 1), ("db3", 5)] {
+        session.substitute(&format!("{host}:4001"), &session.address(http));
+    }
+    session.substitute("s3://my-bucket", &format!("{}/bucket", session.directory()));
+    session.substitute("node roll", "node roll --settle 0");
+    session.run(&format!("export RQD_FLAGS={LONG_ELECTION_TIMEOUT}"));
+    for command in session::commands(&read("man/recovery.md")) {
+        let is_omitted =
+            |word: &str| word.split_once('=').is_some_and(|(host, _)| omitted.contains(&host));
+        let words: Vec<_> = command.split(' ').filter(|word| !is_omitted(word)).collect();
+        session.run(&words.join(" "));
+    }
+    session
+}
+
+#[test]
+fn runbook_damaged_file() {
+    practice(&["db2", "db3"]).run_document("man/runbooks/damaged-file.md", |_, _| {});
+}
+
+#[test]
+fn runbook_split_network() {
+    practice(&[]).run_document("man/runbooks/split-network.md", |session, command| {
+        if command.ends_with("--for caught-up") {
+            session.run("kill -CONT $(cat prod/db3/pid)");
+        }
+    });
 }
 
 /// The test causes elections itself, so that its tolerance of them is tested too.
@@ -126,29 +151,25 @@ fn production() {
 
 #[test]
 fn the_rust_example_prints_hello() {
-    let sources =
-        [include_str!("manual/rust_client.rs"), include_str!("manual/rust_transaction.rs")];
-    // The page leaves out their module comments.
-    let examples = sources.map(|source| source.split_once("\n\n").unwrap().1).concat();
+    // The page leaves out the module comment.
+    let (_, example) = include_str!("manual/rust_client.rs").split_once("\n\n").unwrap();
     // The first example is for libSQL's client.
     let shown = blocks(&read("man/connecting.md"), "rust");
-    assert_eq!(shown[1..].concat().join("\n"), examples.trim_end());
+    assert_eq!(shown[1..].concat().join("\n"), example.trim_end());
     let (node, runtime) = (Node::start(), tokio::runtime::Runtime::new().unwrap());
     runtime.block_on(rust_client::hello(node.http_addr())).unwrap();
     assert_eq!(node.value("SELECT text FROM notes"), "hello");
-    let hosts = vec![node.http_addr().parse().unwrap()];
-    let client =
-        rq_client::Client::new(rq_client::Options { hosts, ..Default::default() }).unwrap();
-    let add_note = || runtime.block_on(rust_transaction::add_note(&client, 2)).unwrap();
-    assert_eq!([add_note(), add_note()], [true, false]);
 }
 
 #[test]
 fn every_document_with_commands_is_executed() {
+    let with_own_test =
+        ["production", "tutorial", "recovery", "runbooks/damaged-file", "runbooks/split-network"];
     for path in documents() {
         let has_commands = !blocks(&read(&path), "console").is_empty();
         let is_executed = EXECUTED.contains(&path.as_str())
-            || ["README.md", "man/production.md", "man/tutorial.md"].contains(&path.as_str());
+            || path == "README.md"
+            || with_own_test.iter().any(|name| path == format!("man/{name}.md"));
         assert_eq!(has_commands, is_executed, "{path}");
     }
 }

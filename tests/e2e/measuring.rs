@@ -150,20 +150,13 @@ fn a_benchmark_can_use_tls_and_credentials() {
 fn the_commands_of_the_manual_run() {
     let page = include_str!("../../man/performance.md");
     let (place, node) = (TempDir::new().unwrap(), Node::start());
-    node.execute(r#"["CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT)"]"#);
-    for (name, lines) in ["read.sql", "write.sql"].iter().zip(rq_tests::manual::blocks(page, "sql"))
-    {
-        fs::write(place.path().join(name), lines.join("\n")).unwrap();
-    }
     // The first is `bench check`, which the test above runs.
     for line in &rq_tests::manual::blocks(page, "sh").concat()[1..] {
-        let short = line.replace("--duration 30s", "");
         let short =
-            short.replace("rqctl bench", r#""$0" bench --warmup 0 --duration 1s --host "$1""#);
+            line.replace("rqctl bench", r#""$0" bench --warmup 0 --duration 1s --host "$1""#);
         let mut shell = Command::new("sh");
         shell.args(["-c", &short]).arg(binaries::rqctl()).arg(node.http_addr());
         let output = shell.current_dir(&place).output().unwrap();
-        let is_slower = line.contains("--compare") && output.status.code() == Some(8);
-        assert!(output.status.success() || is_slower, "{line}: {output:?}");
+        assert!(output.status.success(), "{line}: {output:?}");
     }
 }

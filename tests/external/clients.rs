@@ -28,9 +28,6 @@ pub(crate) fn suites() -> Vec<Suite> {
             need: || need_go("golang_migrate"),
             run: golang_migrate,
         },
-        Suite { name: "clients::manual_python", need: need_pyrqlite, run: manual_python },
-        Suite { name: "clients::manual_javascript", need: need_rqlite_js, run: manual_javascript },
-        Suite { name: "clients::manual_go", need: need_gorqlite, run: manual_go },
         Suite { name: "clients::sqlite_vec", need: || need_python("sqlite_vec"), run: sqlite_vec },
         Suite {
             name: "clients::pyrqlite_starts_during_a_failover",
@@ -122,34 +119,6 @@ fn rqlite_js() {
 
 fn gorqlite() {
     run(&mut gorqlite_scenario());
-}
-
-fn manual_python() {
-    run_example(
-        "python",
-        "example.py",
-        &mut Command::new(place("pyrqlite").join("venv/bin/python")),
-    );
-}
-
-fn manual_javascript() {
-    let modules = place("rqlite_js").join("node_modules");
-    run_example("js", "example.js", Command::new("node").env("NODE_PATH", modules));
-}
-
-fn manual_go() {
-    run_example("go", "example.go", Command::new("go").arg("run").current_dir(source("gorqlite")));
-}
-
-/// Runs the manual's example in `language` against a new node, by passing it to `interpreter` as a file.
-fn run_example(language: &str, file_name: &str, interpreter: &mut Command) {
-    let node = Node::start();
-    let (_, port) = node.http_addr().rsplit_once(':').unwrap();
-    let example = rq_tests::manual::block_with("connecting", language, "rqlite").join("\n");
-    let file = node.directory().with_file_name(file_name);
-    fs::write(&file, example.replace("4001", port)).unwrap();
-    let output = interpreter.arg(file).output().unwrap();
-    assert!(output.status.success() && output.stdout == b"hello\n", "{output:?}");
 }
 
 fn golang_migrate() {

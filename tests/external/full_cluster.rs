@@ -170,10 +170,10 @@ fn a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again() {
     cluster.await_write_on_every_node();
 }
 
-/// The commands of the runbook `full-disk` that follow its practice setup.
+/// The commands of the runbook `full-disk` without its practice section.
 fn runbook_commands() -> Vec<String> {
     let text = read("man/runbooks/full-disk.md");
-    let (_, steps) = text.split_once("\n## 1. ").unwrap();
+    let (steps, _) = text.split_once("\n## Practice").unwrap();
     let lines = blocks(steps, "console").into_iter().flatten();
     lines.filter_map(|line| line.strip_prefix("$ ").map(str::to_owned)).collect()
 }

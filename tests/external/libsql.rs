@@ -60,9 +60,9 @@ pub(crate) fn suites() -> Vec<Suite> {
         javascript("libsql::mikro_orm_migration", mikro_orm_migration),
         javascript("libsql::manual_retries", manual_retries),
         javascript("libsql::cluster_from_init", cluster_from_init),
-        python("libsql::python", || python_application("driver.py", "import libsql")),
+        python("libsql::python", || run_across_a_failover(&mut python_script("driver.py"))),
         python("libsql::rehearsal_of_alembic", rehearsal_of_alembic),
-        python("libsql::sqlalchemy", || python_application("orm.py", "sqlite+libsql")),
+        python("libsql::sqlalchemy", || run_across_a_failover(&mut python_script("orm.py"))),
         python("libsql::turso_sqlalchemy", || python_recipe("turso_orm.py", "database.py")),
         python("libsql::turso_sqlalchemy_async", || {
             python_recipe("turso_async_orm.py", "async_database.py");
@@ -337,11 +337,6 @@ fn python_script(file: impl AsRef<Path>) -> Command {
     let mut python = Command::new(place("libsql_python").join("venv/bin/python"));
     python.arg("-B").arg(source("libsql_python").join(file));
     python
-}
-
-fn python_application(file: &str, example: &str) {
-    run_across_a_failover(&mut python_script(file));
-    python_example(file, example);
 }
 
 fn python_example(file: &str, example: &str) {

@@ -1,4 +1,4 @@
-//! Runs the example programs of the manual's page on local reads, which write through a node and read its file.
+//! Runs the example program of the manual's page on local reads, which writes through a node and reads its file.
 
 use std::{env, fs, process::Command};
 
@@ -8,18 +8,11 @@ use crate::{Suite, clients::tool};
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {
-    vec![
-        Suite {
-            name: "local_reads::python",
-            need: || tool(Command::new("python3").arg("--version")),
-            run: || run("python", &["python3", "-"], "from Python"),
-        },
-        Suite {
-            name: "local_reads::javascript",
-            need: || tool(Command::new(node()).args(["-e", "require('node:sqlite')"])),
-            run: || run("js", &[&node(), "--input-type=module", "-"], "from JavaScript"),
-        },
-    ]
+    vec![Suite {
+        name: "local_reads::python",
+        need: || tool(Command::new("python3").arg("--version")),
+        run: || run("python", &["python3", "-"], "from Python"),
+    }]
 }
 
 /// The Node.js binary. `NODE_PROGRAM` can name a newer one than that on the `PATH`.

@@ -104,7 +104,6 @@ fn script(shell: impl Generator, command: &Command) -> String {
 
 #[test]
 fn tables_of_the_manual_match_the_definitions() {
-    compare("man/limits.md", "limits", &limits(&rqd::cli::command()));
     compare("man/http-api.md", "codes", &codes());
 }
 
@@ -153,20 +152,6 @@ fn the_manual_names_every_permission() {
     for permission in rq_security::Permission::EVERY {
         assert!(rows.contains(&format!("`{}`", permission.name())), "{}", permission.name());
     }
-}
-
-/// A list item for each limit flag: its name, its default and its help text.
-fn limits(command: &Command) -> String {
-    let mut list = String::new();
-    for flag in command.get_arguments() {
-        let Some(name) = flag.get_long().filter(|name| name.starts_with("limit-")) else {
-            continue;
-        };
-        let default = flag.get_default_values()[0].to_string_lossy();
-        let help = flag.get_help().unwrap().to_string();
-        list.push_str(&list_item(&format!("`-{name}` ({default}): {help}")));
-    }
-    list
 }
 
 #[test]

@@ -28,13 +28,10 @@ fn run(arguments: &[&str]) -> (i32, String) {
 #[test]
 fn every_document_is_built_in_and_listed() {
     let mut built_in = BTreeSet::from(["README.md", "man/README.md"].map(str::to_owned));
-    for (name, _) in PAGES {
-        assert!(read("man/README.md").contains(&format!("({name}.md) |")), "{name}");
-        built_in.insert(format!("man/{name}.md"));
-    }
-    for (name, _) in RUNBOOKS {
-        assert!(read("man/recovery.md").contains(&format!("(runbooks/{name}.md) |")), "{name}");
-        built_in.insert(format!("man/runbooks/{name}.md"));
+    let pages = PAGES.iter().map(|(name, _)| format!("{name}.md"));
+    for file in pages.chain(RUNBOOKS.iter().map(|(name, _)| format!("runbooks/{name}.md"))) {
+        assert!(read("man/README.md").contains(&format!("]({file})")), "{file}");
+        built_in.insert(format!("man/{file}"));
     }
     assert_eq!(built_in, documents().into_iter().collect());
 }
@@ -77,29 +74,46 @@ fn prose_is_wrapped_and_examples_use_only_the_supported_placeholder() {
     }
 }
 
+/// The names that `rqctl manual` accepted in 0.9.0. A name whose content has moved is followed by its page.
+const RELEASED_PAGES: &str = "install tutorial connecting production history schema diff rows \
+    large-tables changes local-reads backups archive stores encryption watch recovery \
+    troubleshooting operation monitoring security proxies kubernetes multi-region discovery apps \
+    compose mount hosting architecture transactions consistency http-api hrana sql shell rqctl \
+    configuration console limits differences performance changelog clusters:nodes \
+    automation:nodes backup-api:http-api rehearse:schema long-writes:large-tables \
+    history-limits:history backup-details:backups watch-limits:watch clients:connecting \
+    durability:architecture measuring:performance orms:connecting reading:consistency \
+    runbooks:recovery upgrades:runbooks/upgrade";
+
+/// The same for `rqctl runbook`. These include every runbook that a released message names.
+const RELEASED_RUNBOOKS: &str = "lost-node lost-quorum lost-quorum-containers lost-cluster lost-key \
+    damaged-file roll-back full-disk split-network two-clusters app-down stuck-mount upgrade \
+    app-upgrade certificates new-cluster from-rqlite from-sqlite from-litestream \
+    migration:../schema nightly-backup:../backups replace-disk:lost-node";
+
 #[test]
 fn released_names_and_paths_keep_working() {
-    let pages = "clusters recovery http-api local-reads sql shell console rows backups archive \
-                 security operation changes monitoring limits differences";
-    for name in pages.split(' ') {
-        assert_eq!(run(&["manual", name]), (0, read(&format!("man/{name}.md"))));
-    }
-    for (former, path) in [
-        ("clients", "connecting"),
-        ("durability", "architecture"),
-        ("measuring", "performance"),
-        ("orms", "connecting"),
-        ("reading", "consistency"),
-        ("runbooks", "recovery"),
-        ("upgrades", "runbooks/upgrade"),
-    ] {
-        assert_eq!(run(&["manual", former]), (0, read(&format!("man/{path}.md"))));
+    for (command, directory, names) in
+        [("manual", "man", RELEASED_PAGES), ("runbook", "man/runbooks", RELEASED_RUNBOOKS)]
+    {
+        for entry in names.split(' ') {
+            let (name, page) = entry.split_once(':').unwrap_or((entry, entry));
+            let expected = (0, read(&format!("{directory}/{page}.md")));
+            assert!(run(&[command, name]) == expected, "rqctl {command} {name}");
+        }
     }
     assert_eq!(run(&["manual", "migration", "-o", "name"]).1, "from-sqlite\n");
-    let runbooks = "lost-node lost-quorum lost-cluster new-cluster roll-back replace-disk certificates \
-                    upgrade full-disk split-network from-rqlite from-sqlite nightly-backup";
-    for name in runbooks.split(' ') {
-        assert_eq!(run(&["runbook", name]), (0, read(&format!("man/runbooks/{name}.md"))));
+    // Released messages promise these subjects.
+    for (command, name, subject) in [
+        ("manual", "apps", "--instance"),
+        ("manual", "changelog", "without draining it"),
+        ("manual", "compose", "To replicate an external volume"),
+        ("manual", "operation", "runbooks/full-disk.md"),
+        ("manual", "schema", "rqctl mount copy"),
+        ("runbook", "nightly-backup", "```crontab"),
+        ("runbook", "replace-disk", "move its data aside"),
+    ] {
+        assert!(run(&[command, name]).1.contains(subject), "rqctl {command} {name}: {subject}");
     }
     for file in ["prometheus-alerts.yml", "grafana-dashboard.json"] {
         assert_eq!(read(&format!("man/{file}")), read(&format!("man/monitoring/{file}")));
@@ -112,10 +126,10 @@ fn rqctl_lists_and_searches_the_manual() {
     assert_eq!(run(&["help", "manual", "sql"]), run(&["manual", "sql"]));
     for (words, first_line) in [
         (&["manual", "restore"][..], "rqctl manual backups: Backup and restore"),
-        (&["manual", "migration"], "rqctl runbook migration: "),
-        (&["manual", "rolling restart"], "rqctl manual automation: Rolling restart"),
+        (&["manual", "migration"], "rqctl manual schema: "),
+        (&["manual", "rolling restart"], "rqctl manual nodes: Rolling restart"),
         (&["manual", "PITR"], "rqctl manual archive: Point-in-time recovery"),
-        (&["manual", "certificate", "rotation"], "rqctl manual security: Certificate rotation"),
+        (&["manual", "certificate", "rotation"], "rqctl runbook certificates: "),
     ] {
         let (code, results) = run(words);
         assert!(code == 0 && results.starts_with(first_line), "{words:?}: {results}");

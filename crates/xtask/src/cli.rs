@@ -131,9 +131,6 @@ pub(crate) struct BenchArguments {
     /// For `maintenance`, measures only `rqctl shrink`, which gets 2 and 20 times --megabytes.
     #[arg(long)]
     pub(crate) only_shrink: bool,
-    /// For `writes` and `transactions`, puts the results into man/performance.md.
-    #[arg(long)]
-    pub(crate) update_page: bool,
     /// Skips the startup measurement with a large database.
     #[arg(long)]
     pub(crate) skip_large: bool,

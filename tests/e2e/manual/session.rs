@@ -6,6 +6,7 @@
 //! - `rqd` runs in the background, as if in its own terminal, and the session continues once the node is ready. Its log
 //!   is not shown. At the end, every node that no `kill` has stopped must shut down cleanly.
 //! - `rqctl demo --no-shell` runs in the background too.
+//! - The section `Practice`, with which a runbook ends, runs first.
 //! - Ports 40xx and 50xx of `localhost` are mapped to ports reserved for the session, including the defaults 4001 and 4002.
 
 use std::{
@@ -109,16 +110,17 @@ impl PageRun {
 
     /// Runs a document and checks or updates its output. `before` is called ahead of each command.
     pub(super) fn run_document(mut self, path: &str, before: impl Fn(&mut Self, &str)) {
-        self.map_ports(if path.starts_with("man/runbooks/") { "50" } else { "40" });
+        if !path.starts_with("man/runbooks/") {
+            self.map_ports("40");
+        }
         let text = read(path);
         let mut lines: Vec<_> = text.lines().map(str::to_owned).collect();
         let mut updates = Vec::new();
-        for Step { command, output: range } in steps(&text) {
+        let practice = lines.iter().position(|line| line == "## Practice").unwrap_or_default();
+        let mut steps = steps(&text);
+        steps.sort_by_key(|step| step.output.start < practice);
+        for Step { command, output: range } in steps {
             before(&mut self, &command);
-            if command.starts_with("rqctl tls show") {
-                // A certificate has one more whole day left during the second in which it is issued.
-                thread::sleep(Duration::from_secs(1));
-            }
             let shown = lines[range.clone()].join("\n");
             let is_repeatable = REPEATABLE.iter().any(|start| command.starts_with(start));
             let printed = if self.tolerates_elections && is_repeatable {
@@ -136,6 +138,7 @@ impl PageRun {
         }
         self.finish();
         if !updates.is_empty() {
+            updates.sort_by_key(|(range, _)| range.start);
             for (range, printed) in updates.into_iter().rev() {
                 lines.splice(range, printed.lines().map(str::to_owned));
             }
@@ -144,8 +147,9 @@ impl PageRun {
     }
 
     /// For a document whose demo has three nodes, where a stall of the machine can cause an election at any time.
-    pub(super) fn tolerating_elections(self) -> Self {
-        Self { tolerates_elections: true, ..self }
+    pub(super) fn tolerating_elections(mut self) -> Self {
+        self.tolerates_elections = true;
+        self
     }
 
     /// Runs a command until its output is as shown, or the cluster was stable meanwhile.
@@ -190,7 +194,8 @@ impl PageRun {
         let command =
             substitutions.iter().fold(shown.to_owned(), |text, (from, to)| text.replace(from, to));
         let printed = if let Some(assignments) = command.strip_prefix("export ") {
-            let pairs = assignments.split(' ').map(|pair| pair.split_once('=').unwrap());
+            let expanded = self.run_to_completion(&format!("printf '%s\\n' {assignments}"));
+            let pairs = expanded.lines().map(|pair| pair.split_once('=').unwrap());
             self.variables.extend(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())));
             String::new()
         } else if let Some(flags) = node_flags(&command) {
@@ -238,7 +243,6 @@ impl PageRun {
 
     /// Starts a demo on the session's ports, and returns what it prints when it is ready.
     fn start_demo(&mut self, command: &str) -> String {
-        let command = command.replace(" --port 5001", "");
         let wrapper = binaries::tests_root().join("e2e/manual/demo-node.sh");
         let (port, wrapper) = (self.ports.prefix(), wrapper.display());
         let mut shell = self.shell(&format!("exec {command} --port {port}01 --rqd '{wrapper}'"));
@@ -303,6 +307,21 @@ impl PageRun {
         shell.envs(&self.variables);
         shell
     }
+}
+
+impl Drop for PageRun {
+    /// Kills the nodes of a practice setup, which are not children of this process. Each holds its lock while it runs.
+    fn drop(&mut self) {
+        let kill = "for lock in prod/db?/lock; do [ -e $lock ] || continue
+            flock -n $lock true || { kill -9 $(cat ${lock%lock}pid); flock $lock true; }; done";
+        // A panic here would hide the failure of the test.
+        drop(self.shell(kill).output());
+    }
+}
+
+/// The commands of a document, in its order.
+pub(super) fn commands(text: &str) -> impl Iterator<Item = String> {
+    steps(text).into_iter().map(|step| step.command)
 }
 
 /// The arguments of a command that starts a node.

@@ -20,7 +20,7 @@ use rq_admin::cli::{
 use rq_app::cli::{App, Mount};
 use rq_terminal::{level::ReadLevel, terminal::colours};
 
-use crate::manual::{PageOrWord, RUNBOOKS};
+use crate::manual::{PageOrWord, runbook_names};
 
 pub use self::{
     bench::{Bench, BenchCheck, BenchLoad, Metric, Workload},
@@ -179,7 +179,7 @@ pub enum Command {
     /// Show a step-by-step procedure for an emergency or for planned work
     Runbook {
         /// Runbook to show [default: list them]
-        #[arg(value_parser = PossibleValuesParser::new(RUNBOOKS.map(|(name, _)| name)))]
+        #[arg(value_parser = PossibleValuesParser::new(runbook_names()))]
         name: Option<String>,
     },
     /// Read or search the manual

@@ -9,7 +9,7 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use crate::manual::{FORMER_PAGES, PAGES, RUNBOOKS, search::search, title};
+use crate::manual::{FORMER_PAGES, FORMER_RUNBOOKS, PAGES, RUNBOOKS, search::search, title};
 
 /// The number of search results in the output for people. The other formats have all results.
 const RESULTS_SHOWN: usize = 8;
@@ -17,9 +17,9 @@ const RESULTS_SHOWN: usize = 8;
 /// Lists the pages, shows the page that `words` names, or searches for `words`.
 pub(super) fn manual(context: &Context, words: &[String]) -> Result<(), Failure> {
     let query = words.join(" ");
-    let report = match page(&PAGES, &query).or_else(|| former_page(&query)) {
-        // A former name that a runbook now has is ambiguous. Scripts still get the former page.
-        Some(former) if page(&RUNBOOKS, &query).is_some() => {
+    let report = match page(&PAGES, &query).or_else(|| former_page(&FORMER_PAGES, &query)) {
+        // A former name that `runbook` also accepts is ambiguous. Scripts still get the former page.
+        Some(former) if find_runbook(&query).is_some() => {
             Report { text: search_results(&query)?.text, ..former }
         }
         Some(page) => page,
@@ -31,8 +31,11 @@ pub(super) fn manual(context: &Context, words: &[String]) -> Result<(), Failure>
 
 /// Shows a runbook, or lists them all.
 pub(super) fn runbook(context: &Context, name: Option<&str>) -> Result<(), Failure> {
-    let runbook = name.and_then(|name| page(&RUNBOOKS, name));
-    context.print(&runbook.unwrap_or_else(|| list(&RUNBOOKS)))
+    context.print(&name.and_then(find_runbook).unwrap_or_else(|| list(&RUNBOOKS)))
+}
+
+fn find_runbook(wanted: &str) -> Option<Report> {
+    page(&RUNBOOKS, wanted).or_else(|| former_page(&FORMER_RUNBOOKS, wanted))
 }
 
 fn page(documents: &[(&str, &str)], wanted: &str) -> Option<Report> {
@@ -41,8 +44,8 @@ fn page(documents: &[(&str, &str)], wanted: &str) -> Option<Report> {
     Some(Report { data, names: vec![name.to_owned()], text: text.to_owned() })
 }
 
-fn former_page(wanted: &str) -> Option<Report> {
-    let &(_, current) = FORMER_PAGES.iter().find(|(former, _)| *former == wanted)?;
+fn former_page(names: &[(&str, &str)], wanted: &str) -> Option<Report> {
+    let &(_, current) = names.iter().find(|(former, _)| *former == wanted)?;
     page(&PAGES, current).or_else(|| page(&RUNBOOKS, current))
 }
 

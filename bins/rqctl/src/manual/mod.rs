@@ -16,62 +16,55 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 51] = documents! { "man":
+pub const PAGES: [(&str, &str); 44] = documents! { "man":
     "install"
     "tutorial"
     "connecting"
-    "production"
-    "history"
-    "schema"
-    "diff"
-    "rows"
-    "large-tables"
-    "changes"
-    "local-reads"
-    "backups"
-    "archive"
-    "stores"
-    "encryption"
-    "watch"
-    "recovery"
-    "troubleshooting"
-    "operation"
-    "monitoring"
-    "security"
-    "proxies"
-    "clusters"
-    "automation"
-    "kubernetes"
-    "multi-region"
-    "discovery"
-    "apps"
-    "compose"
-    "mount"
-    "hosting"
-    "architecture"
     "transactions"
     "consistency"
-    "http-api"
-    "hrana"
-    "backup-api"
     "sql"
     "shell"
-    "rqctl"
-    "rehearse"
+    "schema"
+    "large-tables"
+    "rows"
+    "production"
     "configuration"
+    "proxies"
+    "security"
+    "backups"
+    "archive"
+    "encryption"
+    "monitoring"
+    "operation"
     "console"
-    "limits"
-    "long-writes"
-    "history-limits"
-    "backup-details"
-    "watch-limits"
+    "nodes"
+    "troubleshooting"
+    "recovery"
+    "history"
+    "diff"
+    "mount"
+    "apps"
+    "compose"
+    "hosting"
+    "watch"
+    "kubernetes"
+    "discovery"
+    "changes"
+    "multi-region"
+    "local-reads"
     "differences"
+    "http-api"
+    "hrana"
+    "rqctl"
+    "limits"
+    "stores"
+    "architecture"
     "performance"
     "changelog"
 };
 
 /// The name and text of each runbook, emergencies first.
-pub const RUNBOOKS: [(&str, &str); 22] = documents! { "man/runbooks":
+pub const RUNBOOKS: [(&str, &str); 19] = documents! { "man/runbooks":
     "lost-node"
     "lost-quorum"
     "lost-quorum-containers"
@@ -79,17 +72,14 @@ pub const RUNBOOKS: [(&str, &str); 22] = documents! { "man/runbooks":
     "lost-key"
     "damaged-file"
     "roll-back"
-    "migration"
     "full-disk"
     "split-network"
     "two-clusters"
     "app-down"
     "stuck-mount"
-    "nightly-backup"
     "upgrade"
     "app-upgrade"
     "certificates"
-    "replace-disk"
     "new-cluster"
     "from-rqlite"
     "from-sqlite"
@@ -97,16 +87,33 @@ pub const RUNBOOKS: [(&str, &str); 22] = documents! { "man/runbooks":
 };
 
 /// The page names of earlier releases, each with the page or runbook that now has its content.
-pub(crate) const FORMER_PAGES: [(&str, &str); 8] = [
+pub(crate) const FORMER_PAGES: [(&str, &str); 16] = [
+    ("automation", "nodes"),
+    ("backup-api", "http-api"),
+    ("backup-details", "backups"),
     ("clients", "connecting"),
+    ("clusters", "nodes"),
     ("durability", "architecture"),
+    ("history-limits", "history"),
+    ("long-writes", "large-tables"),
     ("measuring", "performance"),
     ("migration", "from-sqlite"),
     ("orms", "connecting"),
     ("reading", "consistency"),
+    ("rehearse", "schema"),
     ("runbooks", "recovery"),
     ("upgrades", "upgrade"),
+    ("watch-limits", "watch"),
 ];
+
+/// The same for the names of runbooks.
+pub(crate) const FORMER_RUNBOOKS: [(&str, &str); 3] =
+    [("migration", "schema"), ("nightly-backup", "backups"), ("replace-disk", "lost-node")];
+
+/// The names that `rqctl runbook` accepts.
+pub(crate) fn runbook_names() -> impl Iterator<Item = &'static str> {
+    RUNBOOKS.into_iter().chain(FORMER_RUNBOOKS).map(|(name, _)| name)
+}
 
 /// The heading in the first line of a page or runbook.
 pub(crate) fn title(text: &str) -> &str {

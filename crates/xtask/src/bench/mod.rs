@@ -140,7 +140,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
             restarts::measure(&mut bench)?;
         }
         Benchmark::Cluster => cluster::measure(&mut bench)?,
-        Benchmark::Writes => writes::measure(&mut bench, arguments.update_page)?,
+        Benchmark::Writes => writes::measure(&mut bench)?,
         Benchmark::Transactions => transactions::measure(&mut bench, arguments)?,
         Benchmark::Mount => mount::measure(&bench, arguments)?,
         Benchmark::App => app::measure(&bench, arguments)?,

@@ -32,7 +32,7 @@ pub(super) fn measure(bench: &mut Bench, arguments: &BenchArguments) -> Result<(
         writes::pausing::measure(bench, arguments)?;
     }
     if has(TransactionPart::Tpcb) {
-        writes::measure_tpcb(bench, arguments.update_page)?;
+        writes::measure_tpcb(bench)?;
     }
     if has(TransactionPart::Protocols) {
         measure_protocols(bench)?;

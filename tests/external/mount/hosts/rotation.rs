@@ -72,7 +72,7 @@ pub(crate) fn the_runbooks_rotations_stop_nothing() {
             .filter_map(|it| it.strip_prefix("$ "));
         steps
             .take_while(|step| !step.starts_with("sleep"))
-            .for_each(|step| drop(run(step).unwrap()));
+            .for_each(|step| drop(run(&step.replace("prod", ".")).unwrap()));
         // Only new connections verify the new certificate.
         drop(node);
         let _node = start_node();

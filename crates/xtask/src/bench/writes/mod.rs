@@ -8,7 +8,6 @@ mod costs;
 mod failovers;
 pub(super) mod pausing;
 mod pausing_workloads;
-mod plot;
 mod report;
 mod tpcb;
 mod tpcc;
@@ -43,7 +42,7 @@ const SYNC_DELAY_MS: u32 = 2;
 /// The round-trip times between the three nodes.
 const ROUND_TRIPS_MS: [u32; 3] = [0, 20, 80];
 /// The number of connections that is measured at every round-trip time.
-const PLOTTED_CONNECTIONS: u32 = 64;
+const MANY_CONNECTIONS: u32 = 64;
 
 /// A kind of cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +68,7 @@ impl Setup {
     }
 
     fn connections(self) -> &'static [u32] {
-        if self.round_trip_ms == 0 { &[1, PLOTTED_CONNECTIONS] } else { &[PLOTTED_CONNECTIONS] }
+        if self.round_trip_ms == 0 { &[1, MANY_CONNECTIONS] } else { &[MANY_CONNECTIONS] }
     }
 
     /// Starts a cluster with the table for inserts, in directories that begin with `name`.
@@ -89,8 +88,8 @@ impl Setup {
     }
 }
 
-/// Measures everything and prints the tables. With `updates_page`, also writes them and their plot into the manual.
-pub(super) fn measure(bench: &mut Bench, updates_page: bool) -> Result<(), Failure> {
+/// Measures everything and prints the tables.
+pub(super) fn measure(bench: &mut Bench) -> Result<(), Failure> {
     let programs = servers(bench);
     let strace = format!(
         "strace -D -f --seccomp-bpf -qq -o /dev/null -e signal=none -e trace=fsync,fdatasync \
@@ -118,18 +117,17 @@ pub(super) fn measure(bench: &mut Bench, updates_page: bool) -> Result<(), Failu
         seconds: bench.scale.seconds,
     };
     output::line(&results.tables());
-    if updates_page { results.update_page() } else { Ok(()) }
+    Ok(())
 }
 
-/// Compares interactive transactions with those of Postgres, and prints the table. With `updates_page`, also writes it
-/// into the manual.
-pub(super) fn measure_tpcb(bench: &mut Bench, updates_page: bool) -> Result<(), Failure> {
+/// Compares interactive transactions with those of Postgres, and prints the table.
+pub(super) fn measure_tpcb(bench: &mut Bench) -> Result<(), Failure> {
     let Some(table) = tpcb::measure(bench)? else {
         bench.warnings.push("PostgreSQL is not installed, so TPC-B was not measured".to_owned());
         return Ok(());
     };
     output::line(&format!("{table}\n"));
-    if updates_page { report::update_section("transactions", &table) } else { Ok(()) }
+    Ok(())
 }
 
 /// `rqd`, and the peer if there is one.

@@ -6,7 +6,7 @@ use std::{fs, path::PathBuf, process::Command, thread, time::Duration};
 use rq_tests::{Node, cluster::Cluster};
 use serde_json::{Value, json};
 
-use super::{Setup, pausing_workloads::PAUSE_MS, report::update_section};
+use super::{Setup, pausing_workloads::PAUSE_MS};
 use crate::{
     bench::{
         Bench,
@@ -74,7 +74,7 @@ pub(in crate::bench) fn measure(bench: &Bench, arguments: &BenchArguments) -> Re
     let tables = [rates, latencies].into_iter().filter(|table| !table.is_empty());
     let text = tables.map(|table| table.render()).collect::<Vec<_>>().join("\n\n");
     output::line(&format!("{text}\n"));
-    if arguments.update_page { update_section("pausing clients", &text) } else { Ok(()) }
+    Ok(())
 }
 
 /// A cluster, and as many Postgres servers.

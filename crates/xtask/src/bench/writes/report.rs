@@ -1,20 +1,12 @@
-//! The tables of the write benchmark, and their place in the manual.
+//! The tables of the write benchmark.
 
-use std::{fs, thread};
-
-use rq_tests::binaries::workspace_root;
+use std::thread;
 
 use super::{
     super::{figures::thousands, samples::Samples, table::Table},
-    PLOTTED_CONNECTIONS, SYNC_DELAY_MS, Setup,
+    SYNC_DELAY_MS, Setup,
     failovers::{CLIENTS, KILLS, Outage},
-    plot::{self, Line, Panel},
 };
-use crate::failure::Failure;
-
-/// The page, and its plot in the same directory.
-const PAGE: &str = "man/performance.md";
-const PLOT: &str = "write-latency.svg";
 
 /// All results. Each list of figures has that of `rqd`, then that of the peer if there is one.
 pub(super) struct Results {
@@ -60,15 +52,6 @@ impl Results {
             milliseconds(self.sync_ms),
             self.tails_and_failovers()
         )
-    }
-
-    /// Replaces the results on the performance page, and draws their plot.
-    pub(super) fn update_page(&self) -> Result<(), Failure> {
-        let image =
-            format!("![Median write latency by round-trip time, from the table below]({PLOT})");
-        update_section("writes", &format!("{image}\n\n{}", self.tables()))?;
-        fs::write(workspace_root().join(PAGE).with_file_name(PLOT), self.plot())
-            .map_err(Failure::system(PLOT))
     }
 
     fn names(&self) -> impl Iterator<Item = &str> {
@@ -131,54 +114,6 @@ impl Results {
         );
         table.render()
     }
-
-    fn plot(&self) -> String {
-        let panels = [(false, "fast"), (true, "slow")].map(|(slow_syncs, speed)| {
-            let is_plotted = |row: &&Row| {
-                row.setup.nodes > 1
-                    && row.connections == PLOTTED_CONNECTIONS
-                    && row.setup.slow_syncs == slow_syncs
-            };
-            let line = |name: &str, latency: &dyn Fn(&Row) -> f64| {
-                let points = self
-                    .rows
-                    .iter()
-                    .filter(is_plotted)
-                    .map(|row| (f64::from(row.setup.round_trip_ms), latency(row)));
-                Line { name: name.to_owned(), points: points.collect() }
-            };
-            let mut lines =
-                vec![line("one round trip + one sync", &|row| self.limit_ms(row.setup))];
-            lines.extend(
-                self.names()
-                    .enumerate()
-                    .map(|(number, name)| line(name, &|row| row.rates[number].median_ms)),
-            );
-            Panel {
-                title: format!("Three nodes, {PLOTTED_CONNECTIONS} connections, {speed} syncs"),
-                lines,
-            }
-        });
-        plot::draw(&panels)
-    }
-}
-
-/// Replaces the results of a benchmark on the performance page.
-pub(super) fn update_section(benchmark: &str, text: &str) -> Result<(), Failure> {
-    let path = workspace_root().join(PAGE);
-    let page = fs::read_to_string(&path).map_err(Failure::system(PAGE))?;
-    let missing = || Failure::program(PAGE, format!("the markers for {benchmark} are missing"));
-    let page = replace_section(&page, benchmark, text).ok_or_else(missing)?;
-    fs::write(&path, page).map_err(Failure::system(PAGE))
-}
-
-fn replace_section(page: &str, section: &str, text: &str) -> Option<String> {
-    let begin = format!("<!-- {section}: written by ");
-    let end = format!("<!-- end of {section} -->\n");
-    let (before, rest) = page.split_once(&begin)?;
-    let (command, rest) = rest.split_once('\n')?;
-    let (_, after) = rest.split_once(&end)?;
-    Some(format!("{before}{begin}{command}\n\n{text}\n\n{end}{after}"))
 }
 
 fn describe(setup: Setup) -> String {
@@ -200,7 +135,7 @@ mod tests {
     fn results() -> Results {
         let row = |round_trip_ms, median_ms| Row {
             setup: Setup { round_trip_ms, slow_syncs: true, ..Setup::THREE_NODES },
-            connections: PLOTTED_CONNECTIONS,
+            connections: 64,
             rates: vec![Rate { per_second: 1234.4, median_ms, cpu_us: 207.0, wake_ups: 1.0 }],
             postgres: None,
         };
@@ -220,21 +155,9 @@ mod tests {
     }
 
     #[test]
-    fn the_results_replace_only_their_part_of_the_page() {
-        let page = fs::read_to_string(workspace_root().join(PAGE)).unwrap();
-        let insert_into = |page: &str| replace_section(page, "writes", &results().tables());
-        let updated = insert_into(&page).unwrap();
-        assert_eq!(insert_into(&updated).as_ref(), Some(&updated));
-        let (begin, end) = ("<!-- writes:", "<!-- end of writes");
-        assert_eq!(updated.split(begin).next(), page.split(begin).next());
-        assert_eq!(updated.split_once(end).unwrap().1, page.split_once(end).unwrap().1);
-        assert!(replace_section(&page, "transactions", "").is_some());
-        let words = updated.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(
-            words.contains("| Three nodes, slow syncs | 64 | 1,234 | 0.46 | 2.5 |"),
-            "{updated}"
-        );
+    fn the_tables_have_a_row_for_each_setup() {
+        let words = results().tables().split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(words.contains("| Three nodes, slow syncs | 64 | 1,234 | 0.46 | 2.5 |"), "{words}");
         assert!(words.contains("| One node | 64 | 1,234 | 4.4 | 0.50 | 2,544 | 207 | 1.0 |"));
-        assert_eq!(insert_into("no markers"), None);
     }
 }
