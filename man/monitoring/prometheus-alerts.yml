@@ -102,6 +102,13 @@ groups:
         annotations:
           summary: "Automatic backups on {{ $labels.instance }} are failing"
           description: "Run rqctl status for the cause."
+      - alert: RqJobStalled
+        expr: rq_job_stalled > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The job {{ $labels.kind }} on {{ $labels.instance }} makes no progress"
+          description: "Its store or endpoint hangs or fails. Run rqctl status for the remedy."
       - alert: RqArchiveLags
         expr: rq_archive_lag_seconds > 300
         labels: { severity: critical }

@@ -197,6 +197,7 @@ mod migration_files;
 mod free_pages;
 
 /// The statistics of the query planner.
+mod stalls;
 mod statistics;
 
 /// `/metrics`, the alert rules and the dashboard.

@@ -19,7 +19,7 @@ mod jq;
 
 use std::{ffi::OsString, process::ExitCode};
 
-use rq_admin::{Context, cli::LogFormat};
+use rq_admin::{Context, cli::LogFormat, store_timeout};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Format, versioned},
@@ -85,7 +85,8 @@ fn start(cli: Cli) -> Result<u8, Failure> {
     let context = Context::new(cli.global);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
-    let ended = runtime.block_on(commands::run(&context, command));
+    let running = Box::pin(commands::run(&context, command));
+    let ended = runtime.block_on(store_timeout::run(&context, running));
     // Do not wait for cancelled work that may still be reading a file.
     runtime.shutdown_background();
     ended.map_err(|failure| {

@@ -31,6 +31,7 @@ mod restore;
 mod runtime_watchdog;
 mod setup;
 mod signals;
+mod stalls;
 mod supervisor;
 mod undelivered;
 
@@ -184,6 +185,7 @@ async fn serve(
         outcome = tokio::select! {
             () = signals.first() => Ok(()),
             never = Box::pin(heartbeat::run(&running)) => match never {},
+            never = stalls::log(&slot) => match never {},
             reason = running.node.stopped() => Err(format!("the node cannot continue: {reason}")),
             Some(Ok(Err(reason))) = async { Some(restoring.as_mut()?.await) } => Err(reason),
         };

@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rq_blob::JobProgress;
 use rq_cdc::{Batch, Config as PushConfig, SendOutcome, Sender};
 use rq_http::{NodeSlot, ServiceStatus};
 use rq_node::{Node, Recorded};
@@ -62,7 +63,8 @@ impl CdcThread {
             Arc::new(sender.map_err(|error| format!("failed to create CDC Service: {error}"))?);
         let (stop, stopping) = watch::channel(false);
         let waiting = Arc::new(AtomicU64::new(0));
-        show(slot, &sender, node, &waiting);
+        let progress = JobProgress::default();
+        show(slot, &sender, node, &waiting, progress.clone());
         let push = CdcSender {
             node: node.clone(),
             sender,
@@ -72,6 +74,7 @@ impl CdcThread {
                 .unwrap_or_default(),
             runtime: Handle::current(),
             waiting,
+            progress,
         };
         let thread = thread::Builder::new().name("rq-changes".to_owned()).spawn(move || push.run());
         let thread = thread.map_err(|error| format!("failed to create CDC Service: {error}"))?;
@@ -86,7 +89,13 @@ impl CdcThread {
     }
 }
 
-fn show(slot: &NodeSlot, sender: &Arc<Sender>, node: &Node, waiting: &Arc<AtomicU64>) {
+fn show(
+    slot: &NodeSlot,
+    sender: &Arc<Sender>,
+    node: &Node,
+    waiting: &Arc<AtomicU64>,
+    progress: JobProgress,
+) {
     let (sender, node, waiting) = (Arc::clone(sender), node.clone(), Arc::clone(waiting));
     slot.show_changes(move || {
         let count = |count: &AtomicU64| count.load(Ordering::Relaxed);
@@ -100,6 +109,9 @@ fn show(slot: &NodeSlot, sender: &Arc<Sender>, node: &Node, waiting: &Arc<Atomic
         });
         if !sender.config().service_id().is_empty() {
             status["service_id"] = json!(sender.config().service_id());
+        }
+        if let Some(seconds) = progress.stalled_seconds() {
+            status["stalled_seconds"] = json!(seconds);
         }
         ServiceStatus {
             status,
@@ -125,6 +137,7 @@ struct CdcSender {
     runtime: Handle,
     /// Entries that were read and are not delivered.
     waiting: Arc<AtomicU64>,
+    progress: JobProgress,
 }
 
 impl CdcSender {
@@ -132,6 +145,7 @@ impl CdcSender {
         while !self.is_stopping() {
             if self.node.is_leader() {
                 self.lead();
+                self.progress.set_failing(false);
                 continue;
             }
             self.runtime.block_on(self.node.learn_changes_delivered(RESPONSE_TIMEOUT));
@@ -176,6 +190,7 @@ impl CdcSender {
             let Some((batch, last)) = self.gather(&mut changes) else { continue };
             self.waiting.store(batch.entries() as u64, Ordering::Relaxed);
             let is_empty = batch.entries() == 0;
+            let _delivery = self.progress.begin();
             let sending = self.sender.send(batch, || self.is_wanted());
             let is_interrupted =
                 !is_empty && self.runtime.block_on(sending) == SendOutcome::Interrupted;
@@ -197,7 +212,9 @@ impl CdcSender {
             let left = deadline.map_or(POLL_INTERVAL, |deadline: Instant| {
                 deadline.saturating_duration_since(Instant::now())
             });
-            match changes.next(left) {
+            let next = changes.next(left);
+            self.progress.set_failing(next.is_err());
+            match next {
                 Ok(Some(Recorded::Entry { index, clock_ms, changes })) => {
                     self.sender.add(&mut batch, index, clock_ms, changes);
                     last = Some(index);

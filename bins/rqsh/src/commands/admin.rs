@@ -7,6 +7,7 @@ use rq_admin::{
     Context, ShellSession,
     cli::{GlobalOptions, attach_compress_value, reason, unless_accidental_help},
     signals::{self, report_interruption},
+    store_timeout,
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -101,7 +102,7 @@ pub(super) fn execute(
     // A command may install a signal handler, after which Ctrl-C would no longer stop the shell.
     shell.connection.catch_interrupts();
     let status_line = context.status_line("running the command");
-    let running = context.explain_waits(command(&context));
+    let running = context.explain_waits(store_timeout::run(&context, Box::pin(command(&context))));
     let activity = shell.connection.begin_command();
     signals::begin_shell_command();
     let result = match effect {

@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use jiff::Timestamp;
 use rq_blob::{
-    BlobStore, BlockingStore, OpenError, Provider, Version,
+    BlobStore, BlockingStore, JobProgress, OpenError, Provider, Version,
     encryption::{self, EncryptedFile, Identities, Recipients},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -110,6 +110,11 @@ impl Archive {
     #[must_use]
     pub fn with_keys(self, recipients: Recipients, identities: Identities) -> Self {
         Self { recipients, identities, ..self }
+    }
+
+    /// The same archive, whose operations are the steps of `job`.
+    pub(crate) fn observed_by(&self, job: &JobProgress) -> Self {
+        Self { store: job.observe(Arc::clone(&self.store)), ..self.clone() }
     }
 
     /// Whether its writer can read what it writes, as it must to continue the archive and to test restores.

@@ -10,7 +10,10 @@ use std::{
 };
 
 use jiff::Timestamp;
-use rq_blob::codec::{Digest, Hasher};
+use rq_blob::{
+    JobProgress, Step,
+    codec::{Digest, Hasher},
+};
 use rq_sync::lock;
 use rq_text::duration::GoDuration;
 use serde::Serialize;
@@ -32,6 +35,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// How often a store is checked again while it is inaccessible.
 const ACCESS_CHECK_INTERVAL: Duration = Duration::from_secs(15);
+
+/// How long the copying and checking of the database count as progress. SQLite reports none, and
+/// both use only the node's own disk.
+const LOCAL_WORK_MAX: Duration = Duration::from_hours(6);
 
 /// The interface that backups need from a node.
 pub trait Database: Send + Sync + 'static {
@@ -93,6 +100,7 @@ pub struct Backups<D> {
     scratch: PathBuf,
     state: Mutex<BackupHistory>,
     foreign: ForeignBackups,
+    progress: JobProgress,
 }
 
 #[derive(Debug, Default)]
@@ -138,6 +146,9 @@ pub struct Status {
     /// Why the last attempt failed, with the remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
+    /// For how long a backup that is due has not advanced, if it is stalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stalled_seconds: Option<u64>,
     /// Whether the store has accepted this process since it started.
     pub access_verified: bool,
     /// Why the check of the store fails, until it has succeeded once.
@@ -180,6 +191,7 @@ impl<D: Database> Backups<D> {
             scratch,
             state: Mutex::default(),
             foreign: ForeignBackups::default(),
+            progress: JobProgress::default(),
         }
     }
 
@@ -223,7 +235,9 @@ impl<D: Database> Backups<D> {
             if !self.database.is_leader() {
                 continue;
             }
-            match self.round(&mut stop).await {
+            let outcome = self.progress.begin().scope(self.round(&mut stop)).await;
+            self.progress.set_failing(!matches!(outcome, Ok(()) | Err(Error::LostLeadership)));
+            match outcome {
                 Ok(()) => retry_delay = RETRY_DELAY,
                 Err(Error::Stopped) => return,
                 Err(error @ Error::LostLeadership) => {
@@ -354,6 +368,7 @@ impl<D: Database> Backups<D> {
         time: Timestamp,
         stop: &mut Stop,
     ) -> Result<Digest, Error> {
+        Step::current().allow(LOCAL_WORK_MAX);
         let (chunks, _copy) = match self.local_copy(stop).await {
             Ok(copy) => (Chunks::of(&copy.0.0, &self.config)?, Some(copy)),
             Err(error) if is_out_of_space(&error) => {
@@ -367,6 +382,8 @@ impl<D: Database> Backups<D> {
             }
             Err(error) => return Err(error),
         };
+        Step::current().advance();
+
         let before_commit = || self.check_leadership();
         self.config.store.put(name, origin, time, chunks, &before_commit, stop).await
     }
@@ -475,6 +492,8 @@ impl<D: Database> Backups<D> {
         drop(state);
         // After a change of leader, this node's last error is no longer relevant.
         let (failed, reason) = failure.filter(|_| self.database.is_leader()).unzip();
+        let stalled_seconds =
+            if self.database.is_leader() { self.progress.stalled_seconds() } else { None };
         let time = |time: Timestamp| time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
         Status {
             upload_destination: self.config.store.to_string(),
@@ -485,6 +504,7 @@ impl<D: Database> Backups<D> {
             last_verified_time: verified.map(time),
             last_error_time: failed.map(time),
             last_error: reason,
+            stalled_seconds,
             access_verified,
             access_error,
             foreign: self.foreign.current().filter(|_| !self.database.was_restored()),

@@ -23,6 +23,7 @@ use crate::{
     codec::{Digest, Hasher},
     local::{self, CHUNK_BYTES},
     split_query,
+    timeout::bounded_request,
 };
 
 /// [`Blob::create_from`] uploads a larger file in parts of at least this size.
@@ -226,7 +227,11 @@ impl Blob {
             }
             Location::Cloud { bucket, key, .. } => {
                 let object = bucket.request(|store| async move { store.get(key).await }).await?;
-                Ok(object.into_stream().map_err(Error::from).boxed())
+                let chunks = stream::try_unfold(object.into_stream(), async |mut chunks| {
+                    let chunk = bounded_request(chunks.try_next()).await?;
+                    Ok(chunk.map(|chunk| (chunk, chunks)))
+                });
+                Ok(chunks.boxed())
             }
         }
     }

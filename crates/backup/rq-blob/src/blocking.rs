@@ -13,8 +13,8 @@ use bytes::Bytes;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
-    Blob, BlobInfo, BlobStore, Error, Operation, Provider, Support, UnknownData, Upload, Version,
-    local, split_query, sync_file,
+    Blob, BlobInfo, BlobStore, Error, Operation, Provider, Step, Support, UnknownData, Upload,
+    Version, local, split_query, sync_file, timeout::bounded,
 };
 
 /// Drives the connections of blocking calls, separately from the threads that serve clients.
@@ -106,6 +106,8 @@ pub struct BlockingUpload {
     /// `None` only during the drop, and after a commit.
     upload: Option<Upload>,
     bytes: u64,
+    /// The step in which the upload began. That step lasts as long as the upload.
+    step: Step,
 }
 
 impl BlockingUpload {
@@ -121,11 +123,11 @@ impl BlockingUpload {
     /// The store fails.
     pub fn commit(mut self, modified: SystemTime) -> Result<bool, Error> {
         let upload = self.upload.as_mut().expect("only a commit takes the upload");
-        block_on(upload.finish_writing())?;
+        block_on(self.step.clone().scope(upload.finish_writing()))?;
         if let Some((file, path)) = upload.temporary_file().zip(upload.temporary_path()) {
             file.set_modified(modified).map_err(Error::file(path))?;
         }
-        match block_on(upload.commit()) {
+        match block_on(self.step.clone().scope(upload.commit())) {
             Err(Error::File { source, .. }) if source.kind() == ErrorKind::AlreadyExists => {
                 return Ok(false);
             }
@@ -139,7 +141,8 @@ impl BlockingUpload {
 impl io::Write for BlockingUpload {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let upload = self.upload.as_mut().expect("only a commit takes the upload");
-        block_on(upload.write(Bytes::copy_from_slice(bytes))).map_err(io::Error::other)?;
+        let writing = upload.write(Bytes::copy_from_slice(bytes));
+        block_on(self.step.clone().scope(writing)).map_err(io::Error::other)?;
         // Sync in small steps, so that a Raft log on the same disk never waits behind a large sync.
         let chunks = |bytes: u64| bytes / local::CHUNK_BYTES as u64;
         let before = self.bytes;
@@ -172,7 +175,7 @@ impl Blocking {
     fn writable(&self, name: &str) -> Result<Blob, Error> {
         let blob = self.0.blob(name)?;
         if let Some(path) = blob.local_path() {
-            local::create_parents(path).map_err(Error::file(path))?;
+            bounded(path, local::create_parents).map_err(Error::file(path))?;
         }
         Ok(blob)
     }
@@ -223,7 +226,11 @@ impl BlockingStore for Blocking {
         metadata: Vec<(&'static str, String)>,
     ) -> Result<Option<BlockingUpload>, Error> {
         let upload = block_on(self.writable(name)?.begin_creating(bytes, metadata))?;
-        Ok(upload.map(|upload| BlockingUpload { upload: Some(upload), bytes: 0 }))
+        Ok(upload.map(|upload| BlockingUpload {
+            upload: Some(upload),
+            bytes: 0,
+            step: Step::current(),
+        }))
     }
 
     fn get(&self, name: &str) -> Result<Option<Version>, Error> {
@@ -255,7 +262,7 @@ impl BlockingStore for Blocking {
     fn check_local_permission(&self, prefix: &str) -> Result<(), Error> {
         let directory = self.0.blob(prefix)?;
         let Some(path) = directory.local_path() else { return Ok(()) };
-        local::check_writable(path).map_err(Error::file(path))
+        bounded(path, local::check_writable).map_err(Error::file(path))
     }
 }
 

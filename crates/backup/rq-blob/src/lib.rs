@@ -9,6 +9,8 @@
 //! | [`BlockingStore`] | the same operations for threads outside an async runtime |
 //! | [`AtomicFile`] | writes a local file atomically; all local writes use it |
 //! | [`StoreSettings`] | how to reach a bucket; the same rules apply to URLs and configuration files |
+//! | [`JobProgress`] | tells whether a job is stalled, without waiting for it |
+//! | [`timeout`] | gives up on an operation that makes no progress |
 //! | [`codec`] | compression and SHA-256 |
 //! | [`encryption`] | encryption in the age format |
 //!
@@ -29,8 +31,11 @@ pub mod codec;
 mod durability;
 pub mod encryption;
 mod error;
+mod job_store;
 mod local;
+mod progress;
 mod store;
+pub mod timeout;
 mod unknown_data;
 mod upload;
 
@@ -45,6 +50,7 @@ pub use cloud::settings::{
 pub use durability::sync_file;
 pub use error::{Error, OpenError};
 pub use local::{check_writable, create_parents};
+pub use progress::{JobProgress, STALL_LIMIT, Step};
 pub use store::BlobStore;
 pub use unknown_data::UnknownData;
 pub use upload::{Upload, UploadOptions};

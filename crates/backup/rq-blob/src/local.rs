@@ -2,7 +2,7 @@
 
 use std::{
     fs::{self, File},
-    io::{self, ErrorKind, Read as _, Seek as _, SeekFrom},
+    io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _},
     ops::Range,
     path::{Path, PathBuf},
     time::SystemTime,
@@ -12,13 +12,17 @@ use bytes::Bytes;
 use rustix::fs::{Access, Mode, OFlags};
 
 use crate::{
-    AtomicFile, BlobInfo, Error, TemporaryName,
+    AtomicFile, BlobInfo, Error, Step, TemporaryName,
     atomic_file::{directory_of, keep_directory_owner, sync_directory_of},
     durability::sync_file,
+    timeout::bounded,
 };
 
 /// Files are read and written in chunks of this size.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
+
+/// One system call transfers at most this much, so that even a slow share shows progress.
+pub(crate) const TRANSFER_BYTES: usize = 128 << 10;
 
 tokio::task_local! {
     /// Set during a blocking call, whose thread can access files itself.
@@ -30,11 +34,17 @@ pub(crate) async fn run<T: Send + 'static>(
     path: &Path,
     work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
 ) -> Result<T, Error> {
-    if MAY_BLOCK.try_with(|()| ()).is_ok() {
-        return work(path).map_err(Error::file(path));
-    }
     let owned = path.to_owned();
-    let result = tokio::task::spawn_blocking(move || work(&owned)).await;
+    let step = Step::current();
+    let run = move || {
+        let result = step.clone().blocking_scope(|| bounded(&owned, work));
+        step.advance();
+        result
+    };
+    if MAY_BLOCK.try_with(|()| ()).is_ok() {
+        return run().map_err(Error::file(path));
+    }
+    let result = tokio::task::spawn_blocking(run).await;
     result.unwrap_or_else(|panic| Err(io::Error::other(panic))).map_err(Error::file(path))
 }
 
@@ -72,6 +82,7 @@ pub(crate) fn list(directory: &Path, first: &str) -> io::Result<Vec<BlobInfo>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
+        Step::current().advance();
         if entry.file_name().to_str().is_some_and(|name| name >= first) {
             match optional(info(&entry.path())) {
                 Err(_) if entry.path().is_symlink() => {}
@@ -103,17 +114,39 @@ pub(crate) fn read_range(path: &Path, range: Range<u64>) -> io::Result<Bytes> {
 /// Reads `length` bytes from the current position, or fewer at the end of the file.
 pub(crate) fn read_up_to(file: &File, length: u64) -> io::Result<Bytes> {
     let mut bytes = Vec::with_capacity(usize::try_from(length).unwrap_or_default());
-    file.take(length).read_to_end(&mut bytes)?;
+    let mut rest = file.take(length);
+    while rest.by_ref().take(TRANSFER_BYTES as u64).read_to_end(&mut bytes)? > 0 {
+        Step::current().advance();
+    }
     Ok(bytes.into())
+}
+
+/// Writes at the current position.
+pub(crate) fn write_all(mut file: &File, bytes: &[u8]) -> io::Result<()> {
+    for part in bytes.chunks(TRANSFER_BYTES) {
+        file.write_all(part)?;
+        Step::current().advance();
+    }
+    Ok(())
+}
+
+/// Appends the rest of `source` to `target`.
+fn append(source: &File, target: &File) -> io::Result<()> {
+    loop {
+        let chunk = read_up_to(source, CHUNK_BYTES as u64)?;
+        write_all(target, &chunk)?;
+        if chunk.len() < CHUNK_BYTES {
+            return Ok(());
+        }
+        // Sync each chunk, so that a Raft log on the same disk never waits behind one large sync.
+        sync_file(target)?;
+    }
 }
 
 /// Copies `source` to a new file with this modification time. Returns false if the name is taken.
 pub(crate) fn create_from(path: &Path, source: &File, modified: SystemTime) -> io::Result<bool> {
-    let (file, chunk) = (AtomicFile::create(path, TemporaryName::Upload)?, CHUNK_BYTES as u64);
-    // Sync each chunk, so that a Raft log on the same disk never waits behind one large sync.
-    while io::copy(&mut source.take(chunk), &mut file.as_file())? == chunk {
-        sync_file(file.as_file())?;
-    }
+    let file = AtomicFile::create(path, TemporaryName::Upload)?;
+    append(source, file.as_file())?;
     file.as_file().set_modified(modified)?;
     match file.commit_new() {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
@@ -124,7 +157,9 @@ pub(crate) fn create_from(path: &Path, source: &File, modified: SystemTime) -> i
 /// Copies a file with its permissions, replacing `to`.
 pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
     let file = AtomicFile::create(to, TemporaryName::Upload)?;
-    fs::copy(from, file.temporary_path())?;
+    let source = File::open(from)?;
+    file.as_file().set_permissions(source.metadata()?.permissions())?;
+    append(&source, file.as_file())?;
     file.commit()
 }
 

@@ -4,7 +4,7 @@
 use std::{
     collections::VecDeque,
     fs::File,
-    io::{self, Write as _},
+    io,
     path::{Path, PathBuf},
 };
 
@@ -13,11 +13,12 @@ use object_store::{Attributes, MultipartUpload, PutOptions, PutPayload, path::Pa
 use tokio::task::JoinSet;
 
 use crate::{
-    AtomicFile, Error, TemporaryName,
+    AtomicFile, Error, Step, TemporaryName,
     blob::Location,
     cloud::Bucket,
     durability::sync_file,
     local::{self, CHUNK_BYTES},
+    timeout::{bounded, bounded_request},
 };
 
 /// An upload of known size is planned with at most this many parts. Stores accept 10,000; the rest is a margin for data
@@ -30,6 +31,10 @@ const PARTS_PER_SIZE: u64 = 600;
 
 /// A file server receives one stream, which is fed in parts of this size.
 const STREAM_PART_BYTES: u64 = 1 << 20;
+
+/// A local file is synced after this many parts. A single sync at the end would show no progress
+/// for as long as a slow share takes for the whole file.
+const PARTS_PER_SYNC: u64 = 16;
 
 /// The settings of an [`Upload`].
 #[derive(Clone, Debug)]
@@ -126,11 +131,11 @@ impl Object {
         upload: &mut Box<dyn MultipartUpload>,
         part: PutPayload,
     ) -> Result<(), Error> {
-        match upload.put_part(part.clone()).await.map_err(Error::from) {
+        match bounded_request(upload.put_part(part.clone())).await.map_err(Error::from) {
             Err(error) if self.bucket.adopts_checksums(&error) => {
-                drop(upload.abort().await);
+                drop(bounded_request(upload.abort()).await);
                 *upload = self.start().await?;
-                Ok(upload.put_part(part).await?)
+                Ok(bounded_request(upload.put_part(part)).await?)
             }
             sent => sent,
         }
@@ -183,6 +188,7 @@ impl Upload {
 
     /// Appends data. Waits while the maximum number of parts is being uploaded.
     pub async fn write(&mut self, chunk: Bytes) -> Result<(), Error> {
+        Step::current().advance();
         self.buffered_bytes += chunk.len();
         self.buffer.push_back(chunk);
         if self.is_single_request() && self.buffered_bytes <= self.part_bytes {
@@ -208,7 +214,7 @@ impl Upload {
                 wait_until_fewer(in_flight, 1).await?;
                 if object.bucket.provider.is_file_server() {
                     // An empty part ends the stream, which must not stay open until the commit.
-                    upload.put_part(PutPayload::new()).await?;
+                    bounded_request(upload.put_part(PutPayload::new())).await?;
                 }
                 Ok(())
             }
@@ -253,7 +259,9 @@ impl Upload {
                 let file = file.take();
                 local::run(path, move |_| commit(file.ok_or_else(failed_earlier)?)).await
             }
-            Sink::Cloud { upload: Some(upload), .. } => Ok(upload.complete().await.map(drop)?),
+            Sink::Cloud { upload: Some(upload), .. } => {
+                Ok(bounded_request(upload.complete()).await.map(drop)?)
+            }
             Sink::Cloud { object, .. } if self.parts == 0 => {
                 object.put(&self.buffer.iter().cloned().collect()).await
             }
@@ -265,15 +273,16 @@ impl Upload {
     ///
     /// # Errors
     /// The object store may keep the uploaded parts.
-    pub async fn abort(self) -> Result<(), Error> {
-        match self.sink {
+    pub async fn abort(mut self) -> Result<(), Error> {
+        match &mut self.sink {
             Sink::Local { path, file, .. } => {
-                local::run(&path, move |_| file.map_or(Ok(()), AtomicFile::discard)).await
+                let file = file.take();
+                local::run(path, move |_| file.map_or(Ok(()), AtomicFile::discard)).await
             }
             Sink::Cloud { upload: None, .. } => Ok(()),
-            Sink::Cloud { upload: Some(mut upload), mut in_flight, .. } => {
+            Sink::Cloud { upload: Some(upload), in_flight, .. } => {
                 in_flight.shutdown().await;
-                Ok(upload.abort().await?)
+                Ok(bounded_request(upload.abort()).await?)
             }
         }
     }
@@ -291,14 +300,17 @@ impl Upload {
             part.push(chunk);
         }
         self.buffered_bytes -= length;
+        self.parts += 1;
         match &mut self.sink {
             Sink::Local { path, writer, .. } => {
-                let write =
-                    move |mut file: &File| part.iter().try_for_each(|chunk| file.write_all(chunk));
+                let needs_sync = self.parts.is_multiple_of(PARTS_PER_SYNC);
+                let write = move |file: &File| {
+                    part.iter().try_for_each(|chunk| local::write_all(file, chunk))?;
+                    if needs_sync { sync_file(file) } else { Ok(()) }
+                };
                 with_writer(path, writer, write).await
             }
             Sink::Cloud { upload, in_flight, concurrency, object } => {
-                self.parts += 1;
                 let Some(upload) = upload else {
                     let upload = upload.insert(object.start().await?);
                     return object.send_first(upload, part.into_iter().collect()).await;
@@ -307,9 +319,23 @@ impl Upload {
                     self.part_bytes *= 2;
                 }
                 wait_until_fewer(in_flight, *concurrency).await?;
-                in_flight.spawn(upload.put_part(part.into_iter().collect()));
+                in_flight.spawn(Step::current().scope(upload.put_part(part.into_iter().collect())));
                 Ok(())
             }
+        }
+    }
+}
+
+impl Drop for Upload {
+    /// Closes and removes a local file, which can block like any other operation.
+    fn drop(&mut self) {
+        if let Sink::Local { path, file, writer, .. } = &mut self.sink {
+            let files = (file.take(), writer.take());
+            let close = move |_: &Path| {
+                drop(files);
+                Ok(())
+            };
+            drop(bounded(path, close));
         }
     }
 }
@@ -343,10 +369,8 @@ async fn wait_until_fewer(
     in_flight: &mut JoinSet<object_store::Result<()>>,
     limit: usize,
 ) -> Result<(), Error> {
-    while in_flight.len() >= limit
-        && let Some(joined) = in_flight.join_next().await
-    {
-        joined.map_err(object_store::Error::from)??;
+    while in_flight.len() >= limit {
+        bounded_request(async { in_flight.join_next().await.unwrap_or(Ok(Ok(())))? }).await?;
     }
     Ok(())
 }

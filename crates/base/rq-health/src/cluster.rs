@@ -10,7 +10,7 @@ use rq_text::peer::{PeerErrorKind, PeerFailure};
 use serde_json::{Value, json};
 
 use crate::{
-    Impairment, ImpairmentKind,
+    Impairment, ImpairmentKind, jobs,
     store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
 };
 
@@ -348,8 +348,9 @@ impl MemberStatus {
     /// Converts a `/status` document. Fields that rqlite does not report keep their defaults.
     pub fn read(status: Status) -> Self {
         let document = json!(status);
+        let own = status.store.iter().flat_map(Impairment::list);
         let impairments =
-            status.store.iter().flat_map(Impairment::list).chain(service_errors(&status)).collect();
+            own.chain(service_errors(&status)).chain(jobs::stalls(&document)).collect();
         let (makes_backups, has_archive) =
             (status.auto_backups.is_some(), status.archive.is_some());
         let (store, mux) = (status.store.unwrap_or_default(), status.mux.unwrap_or_default());

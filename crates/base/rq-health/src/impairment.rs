@@ -54,7 +54,7 @@ pub enum ImpairmentKind {
     Upgrading,
     /// The node is empty, and has met a member with data.
     AwaitsCluster,
-    /// An operation on the archive or on the automatic backups fails.
+    /// An operation on the archive or on the automatic backups fails, or a job is stalled.
     StoreFailing,
     /// The archive has lost files, or has failed its restore test.
     ArchiveDamaged,

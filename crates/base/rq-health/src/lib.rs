@@ -12,6 +12,7 @@ mod drains;
 mod free_pages;
 pub mod history;
 mod impairment;
+pub mod jobs;
 pub mod latency;
 pub mod mounts;
 mod older_nodes;

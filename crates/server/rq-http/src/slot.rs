@@ -6,6 +6,7 @@
 use std::sync::{Arc, OnceLock};
 
 use rq_api::status::{self, Archive, FollowedArchive};
+use rq_health::jobs::{JOBS, Job};
 use rq_node::Node;
 use serde_json::Value;
 use tokio::sync::SetOnce;
@@ -103,6 +104,17 @@ impl NodeSlot {
     /// The download counters, if `-auto-restore` is configured.
     pub(crate) fn downloads(&self) -> Option<Value> {
         self.downloads.get().cloned()
+    }
+
+    /// The jobs that are configured, each with the description of its stall, if it has one.
+    pub fn jobs(&self) -> Vec<(&'static Job, Option<String>)> {
+        let status = serde_json::json!({
+            "archive": self.archive(),
+            "auto_backups": self.backups().map(|backups| backups.status),
+            "cdc": self.changes().map(|changes| changes.status),
+        });
+        let configured = JOBS.iter().filter(|job| job.is_configured(&status));
+        configured.map(|job| (job, job.stall(&status))).collect()
     }
 
     /// The node, once it is open.

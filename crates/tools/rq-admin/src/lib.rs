@@ -24,6 +24,7 @@ pub mod files;
 pub mod rqlite;
 pub mod signals;
 pub mod statistics;
+pub mod store_timeout;
 pub mod unit_file;
 
 pub use context::{Context, ShellSession};

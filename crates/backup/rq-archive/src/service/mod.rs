@@ -37,7 +37,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use rq_blob::{Operation, Support};
+use rq_blob::{JobProgress, Operation, Support};
 use rq_sqlite::{ChangedPage, PageReaderHandle, PageSet, TrackedSnapshot};
 use rq_sync::lock;
 
@@ -159,6 +159,11 @@ pub struct Service {
 /// The state that the threads share.
 struct ServiceState {
     archive: Archive,
+    /// The progress of all work on `archive`.
+    progress: JobProgress,
+    /// The same archive for restore tests, which are a job of their own.
+    tested_archive: Archive,
+    test_progress: JobProgress,
     database: Arc<dyn Database>,
     settings: Settings,
     started: Timestamp,
@@ -183,8 +188,9 @@ struct ServiceState {
 
 impl Service {
     /// Starts the threads. Failures are logged and shown in the status, and the failed step is retried.
+    #[expect(clippy::needless_pass_by_value, reason = "the service takes over the archive")]
     pub fn start(archive: Archive, database: Arc<dyn Database>, settings: Settings) -> Self {
-        let shared = ServiceState::new(archive, database, settings);
+        let shared = ServiceState::new(&archive, database, settings);
         lock(&shared.status).access_verified = Some(false);
         shared.spawn("rq-arch-access", |shared| access::run(shared));
         shared.spawn("rq-arch-maint", |shared| maintenance::run(shared));
@@ -194,7 +200,7 @@ impl Service {
 
     /// The current status.
     pub fn status(&self) -> Status {
-        lock(&self.shared.status).clone()
+        self.shared.current_status()
     }
 
     /// Reads the head, and returns whether another cluster owns the archive.
@@ -243,7 +249,7 @@ impl Drop for Service {
 }
 
 impl ServiceState {
-    fn new(archive: Archive, database: Arc<dyn Database>, settings: Settings) -> Arc<Self> {
+    fn new(archive: &Archive, database: Arc<dyn Database>, settings: Settings) -> Arc<Self> {
         let status = Mutex::new(Status {
             url: archive.to_string(),
             encrypted: !archive.recipients.is_empty(),
@@ -252,8 +258,13 @@ impl ServiceState {
         let (needs_snapshot, is_taken, is_stopped, is_head_outdated, is_closing, shortcuts) =
             Default::default();
         let started = Timestamp::now();
+        let progress = JobProgress::default();
+        let test_progress = JobProgress::default();
         Arc::new(Self {
-            archive,
+            archive: archive.observed_by(&progress),
+            progress,
+            tested_archive: archive.observed_by(&test_progress),
+            test_progress,
             database,
             settings,
             started,
@@ -267,6 +278,16 @@ impl ServiceState {
             shortcuts,
             changed: Signal::default(),
         })
+    }
+
+    /// The status, with the verdicts on progress. Never waits for the store.
+    fn current_status(&self) -> Status {
+        let mut status = lock(&self.status).clone();
+        status.stalled_seconds = self.progress.stalled_seconds();
+        if self.settings.proof_interval.is_some_and(|every| status.proof.is_due(every)) {
+            status.restore_test_stalled_seconds = self.test_progress.stalled_seconds();
+        }
+        status
     }
 
     fn spawn<T: Send + 'static>(
@@ -358,6 +379,7 @@ impl ServiceState {
     }
 
     fn report_writing(&self, error: Option<&Error>) {
+        self.progress.set_failing(error.is_some());
         self.report("writing", |status| &mut status.error, error);
     }
 }

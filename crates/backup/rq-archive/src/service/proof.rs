@@ -117,20 +117,23 @@ pub(super) fn run(shared: &ServiceState) {
     let mut lacks_space = false;
     while shared.pause(pause) {
         pause = longest.min(pause * 2);
-        // A failing store is reported by the leader, and shows in the age of the last test.
-        let Ok((proof, version)) = shared.archive.proof_and_version() else { continue };
-        let Ok(head) = shared.archive.head() else { continue };
-        let head = head.map(|(head, _)| head);
-        let proof = proof.valid_for(head.as_ref());
+        let Ok((proof, version, head)) = fetch_result(&shared.tested_archive) else {
+            shared.test_progress.set_failing(true);
+            continue;
+        };
         if head.is_some_and(|head| head.owner != shared.database.owner()) {
             // Clearing the result also triggers maintenance on an idle leader, which then notices the takeover.
             lock(&shared.status).proof = Proof::default();
+            shared.test_progress.set_failing(false);
             // Test soon after this cluster has taken the archive over.
             pause = pause.min(super::BACKOFF.1);
             continue;
         }
         lock(&shared.status).proof = proof.clone();
         let is_due = every.is_some_and(|every| proof.is_due(every));
+        if !is_due {
+            shared.test_progress.set_failing(false);
+        }
         overdue = if is_due { overdue + 1 } else { 0 };
         let database = &shared.database;
         // A follower goes before the leader, and both before a node that has lacked the space.
@@ -143,20 +146,29 @@ pub(super) fn run(shared: &ServiceState) {
         {
             continue;
         }
-        if claim_and_attempt(shared, proof, version.as_ref()).is_ok() {
-            lacks_space = lock(&shared.status).proof.checksums_only.is_some();
+        match claim_and_attempt(shared, proof, version.as_ref()) {
+            Ok(()) => lacks_space = lock(&shared.status).proof.checksums_only.is_some(),
+            // Any other error means that another node runs the test, or that it has nothing to test.
+            Err(error) => shared.test_progress.set_failing(matches!(error, Error::Store(_))),
         }
     }
 }
 
+/// Fetches the last result with its version, and the head for which the result is valid.
+fn fetch_result(
+    archive: &Archive,
+) -> Result<(Proof, Option<rq_blob::Version>, Option<Head>), Error> {
+    let (proof, version) = archive.proof_and_version()?;
+    let head = archive.head()?.map(|(head, _)| head);
+    Ok((proof.valid_for(head.as_ref()), version, head))
+}
+
 /// Fetches the last result, and runs a test if `is_needed` still holds then. For an archive without other nodes.
 pub(super) fn run_once(shared: &ServiceState, is_needed: impl Fn() -> bool) -> Result<(), Error> {
-    let (proof, version) = shared.archive.proof_and_version()?;
-    let head = shared.archive.head()?.map(|(head, _)| head);
-    if head.as_ref().is_none_or(|head| head.process != shared.started) {
+    let (proof, version, head) = fetch_result(&shared.tested_archive)?;
+    if head.is_none_or(|head| head.process != shared.started) {
         return Err(Error::Fenced);
     }
-    let proof = proof.valid_for(head.as_ref());
     lock(&shared.status).proof = proof.clone();
     if !is_needed() {
         return Ok(());
@@ -171,18 +183,19 @@ fn claim_and_attempt(
     version: Option<&rq_blob::Version>,
 ) -> Result<(), Error> {
     // The first snapshot, or new keys, may have arrived meanwhile.
-    let (head, _) = shared.archive.head()?.ok_or(Error::Empty)?;
+    let (head, _) = shared.tested_archive.head()?.ok_or(Error::Empty)?;
     let (scope, began) = (Some(scope_of(&head)), Some(Timestamp::now()));
     let former = proof.valid_for(Some(&head));
     let proof = Proof { scope, began, ..former.clone() };
-    shared.archive.swap(PROOF, version, &proof)?;
+    shared.tested_archive.swap(PROOF, version, &proof)?;
+    shared.test_progress.set_failing(false);
     attempt(shared, proof, former);
     Ok(())
 }
 
 /// Runs a test and stores its result. `former` is the result before this attempt was claimed.
 fn attempt(shared: &ServiceState, mut proof: Proof, former: Proof) {
-    let archive = &shared.archive;
+    let archive = &shared.tested_archive;
     (proof.wrong_txid, proof.checksums_only) = (None, None);
     let result = test_newest_point(shared, &mut proof);
     // A shutdown may have removed the temporary files.
@@ -217,8 +230,11 @@ fn attempt(shared: &ServiceState, mut proof: Proof, former: Proof) {
 
 /// Stores a result for all nodes, and shows it in the status.
 fn publish(shared: &ServiceState, proof: Proof) {
-    let store = &shared.archive.store;
-    while store.put(PROOF, json(&proof)).is_err() && shared.pause(super::BACKOFF.1) {}
+    let store = &shared.tested_archive.store;
+    while store.put(PROOF, json(&proof)).is_err() && shared.pause(super::BACKOFF.1) {
+        shared.test_progress.set_failing(true);
+    }
+    shared.test_progress.set_failing(false);
     lock(&shared.status).proof = proof;
 }
 
@@ -331,7 +347,7 @@ fn catch_up(shared: &ServiceState) -> Result<Catalog, Error> {
             "the archive lags more than a minute behind the database".to_owned(),
         ));
     }
-    let (catalog, began) = (shared.archive.catalog()?, Instant::now());
+    let (catalog, began) = (shared.tested_archive.catalog()?, Instant::now());
     let index = catalog.head.as_ref().and_then(|head| head.index_of(catalog.highest()));
     while Some(database.applied()) < index {
         if began.elapsed() > CATCH_UP_TIMEOUT || !shared.pause(POLL_INTERVAL) {

@@ -45,6 +45,7 @@ pub(super) fn run(shared: &Arc<ServiceState>) {
     while shared.pause(pause) {
         let Some(leadership) = shared.database.leadership() else {
             let is_ready = shared.database.is_ready();
+            shared.progress.set_failing(false);
             let mut status = lock(&shared.status);
             (status.behind_since, status.error, status.snapshot_error) = (None, None, None);
             // An empty leader that waits for a restore is not ready, and keeps reporting the owner.

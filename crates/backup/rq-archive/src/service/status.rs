@@ -48,6 +48,12 @@ pub struct Status {
     pub failures: u64,
     /// Why writing fails at the moment.
     pub error: Option<String>,
+    /// For how long writing or maintenance has not advanced, if it is stalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stalled_seconds: Option<u64>,
+    /// For how long a restore test that is due has not advanced in this process, if it is stalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore_test_stalled_seconds: Option<u64>,
     /// The newest point, while the archive belongs to another cluster.
     pub foreign: Option<OwnerPosition>,
     /// What the store lacks, according to the check at the start.

@@ -96,6 +96,7 @@ impl FilePlan {
             let Some(upload) = archive.store.begin_creating(&name, self.bytes(), metadata)? else {
                 return Ok(false);
             };
+            // The upload's step is due by now, in case this call hangs.
             let shares_disk = archive.shares_disk_with(&shared.settings.scratch);
             let mut guarded = GuardedUpload { upload, shared, shares_disk };
             let failed = |error: io::Error| match error.kind() {

@@ -24,7 +24,7 @@ use object_store::{
 use rq_sync::lock;
 
 use super::{explain::element, settings::Provider};
-use crate::{Error, OpenError};
+use crate::{Error, OpenError, timeout::bounded_request};
 
 /// How often one request is repeated after an adaptation: once for the region, once for checksums.
 const ADAPTATIONS_MAX: usize = 2;
@@ -167,7 +167,7 @@ impl Bucket {
         let mut adapted = 0;
         loop {
             let Client { store, adaptations, .. } = self.client()?;
-            match send(store).await {
+            match bounded_request(send(store)).await {
                 Err(error) if adapted < ADAPTATIONS_MAX && self.adapt(&error) != adaptations => {
                     adapted += 1;
                 }

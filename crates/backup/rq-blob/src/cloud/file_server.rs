@@ -264,7 +264,7 @@ impl fmt::Display for FileStore {
 /// Marks the errors whose message needs no explanation.
 pub(super) const STORE: &str = "file server";
 
-pub(super) fn failure(message: impl Into<String>) -> Error {
+pub(crate) fn failure(message: impl Into<String>) -> Error {
     Error::Generic { store: STORE, source: message.into().into() }
 }
 

@@ -18,6 +18,7 @@ use tokio::{
 };
 
 use super::file_server::{FileStore, failure, in_time};
+use crate::Step;
 
 /// The data that may still be in buffers when a part is handed over, or the stream ends.
 const BUFFERED_BYTES: usize = 2 << 20;
@@ -47,7 +48,7 @@ impl FileUpload {
     ) -> Self {
         let (parts, mut queue) = mpsc::unbounded_channel::<Part>();
         let (server, name) = (Arc::clone(&store.server), temporary.clone());
-        let task = tokio::spawn(async move {
+        let task = tokio::spawn(Step::current().scope(async move {
             let _permit = permit;
             let parts = stream::poll_fn(move |context| queue.poll_recv(context));
             let content = parts.flat_map(|(part, taken)| {
@@ -55,7 +56,7 @@ impl FileUpload {
                 stream::iter(part)
             });
             server.write(&name, content.boxed(), None).await
-        });
+        }));
         let writer = task.abort_handle();
         let outcome = task.map(|joined| joined.map_err(Error::from).flatten().map_err(Arc::new));
         Self {

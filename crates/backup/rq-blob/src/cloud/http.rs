@@ -5,18 +5,21 @@ use std::{error::Error, io, time::Duration};
 
 use async_trait::async_trait;
 use http::{HeaderValue, Method, StatusCode, header::DATE};
+use http_body_util::BodyExt as _;
 use object_store::{
     ClientOptions,
     client::{
         HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
-        HttpService, ReqwestConnector,
+        HttpResponseBody, HttpService, ReqwestConnector,
     },
 };
 
 use super::{
     explain::{TLS_FAILURES, root_cause},
     listing,
+    send_queue::while_sending,
 };
+use crate::Step;
 
 /// How long the store may take to begin its response, after the request has been sent.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -36,6 +39,28 @@ impl HttpConnector for LayerConnector {
 #[derive(Debug)]
 struct Layer(HttpClient);
 
+impl Layer {
+    /// Sends a request, and advances the current step while data moves in either direction.
+    async fn execute(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let response = if request.body().content_length() == 0 {
+            self.0.execute(request).await?
+        } else {
+            while_sending(&request.uri().to_string(), self.0.execute(request)).await?
+        };
+        // An error that the library retries is no progress.
+        if !response.status().is_success() {
+            return Ok(response);
+        }
+
+        let step = Step::current();
+        let count_frame = move |frame| {
+            step.advance();
+            frame
+        };
+        Ok(response.map(|body| HttpResponseBody::new(body.map_frame(count_frame))))
+    }
+}
+
 #[async_trait]
 impl HttpService for Layer {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
@@ -43,7 +68,7 @@ impl HttpService for Layer {
         let timeout = timeout_of(&request);
         let is_head = request.method() == Method::HEAD;
         let is_listing = request.uri().query().is_some_and(listing::is_listing);
-        let Ok(response) = tokio::time::timeout(timeout, self.0.execute(request)).await else {
+        let Ok(response) = tokio::time::timeout(timeout, self.execute(request)).await else {
             let message = format!("no response within {} s", timeout.as_secs());
             return Err(HttpError::new(HttpErrorKind::Timeout, io::Error::other(message)));
         };

@@ -15,6 +15,7 @@ mod http;
 mod listing;
 mod propfind;
 mod s3;
+mod send_queue;
 pub(crate) mod settings;
 mod sftp;
 mod ssh;
@@ -24,10 +25,13 @@ use std::{fs, sync::Arc, time::Duration};
 
 use object_store::{Certificate, ClientOptions, path::Path as Key};
 
-pub(crate) use self::bucket::{Bucket, Conditions};
 use self::{
     bucket::Retries,
     settings::{Provider, StoreSettings, Variables, split_query},
+};
+pub(crate) use self::{
+    bucket::{Bucket, Conditions},
+    file_server::failure,
 };
 use crate::OpenError;
 

@@ -28,7 +28,7 @@ use super::{
     settings::{StoreSettings, Variables},
     ssh::SshClient,
 };
-use crate::OpenError;
+use crate::{OpenError, Step};
 
 /// The data in one request. Unless the server announces its limits, the library splits a larger
 /// block, and sends the rest after later blocks. Some servers accept writes only in order.
@@ -199,6 +199,7 @@ async fn read_block(mut file: File, mut range: Range<u64>) -> Result<Bytes, Sftp
         let data = data
             .filter(|data| !data.is_empty())
             .ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?;
+        Step::current().advance();
         range.start += data.len() as u64;
         block.unsplit(data);
     }
@@ -224,7 +225,7 @@ fn write_blocks(
         end += block.len() as u64;
         async move {
             file.seek(SeekFrom::Start(start)).await?;
-            file.write_all(&block).await
+            file.write_all(&block).await.inspect(|()| Step::current().advance())
         }
     });
     writes.buffered(BLOCKS_IN_FLIGHT).boxed()

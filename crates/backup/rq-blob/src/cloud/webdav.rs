@@ -35,9 +35,10 @@ use super::{
     file_server::{Address, FileServer, FileStore, failure, not_found},
     http::LayerConnector,
     propfind::{self, Resource},
+    send_queue::while_sending,
     settings::{StoreSettings, Variables, given},
 };
-use crate::OpenError;
+use crate::{OpenError, Step};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -267,7 +268,7 @@ impl FileServer for WebDavServer {
         if let Some(length) = length {
             request = request.header(header::CONTENT_LENGTH, length);
         }
-        send(request, key).await.map(drop)
+        while_sending(self.origin.as_str(), send(request, key)).await.map(drop)
     }
 
     async fn rename(&self, from: &Key, to: &Key) -> Result<()> {
@@ -333,6 +334,7 @@ async fn next_chunk(mut response: Response) -> Result<Option<(Bytes, Response)>>
     let Ok(chunk) = tokio::time::timeout(READ_TIMEOUT, response.chunk()).await else {
         return Err(failure(format!("no data within {} s", READ_TIMEOUT.as_secs())));
     };
+    Step::current().advance();
     Ok(chunk.map_err(|error| connection_failure(&error))?.map(|chunk| (chunk, response)))
 }
 

@@ -34,6 +34,8 @@ metrics! {
         "Whether the node is ready to serve requests.";
     IMPAIRED: Gauge "rq_impaired"
         "Whether the node has a problem of this kind; /status has the details.";
+    JOB_STALLED: Gauge "rq_job_stalled"
+        "Whether work of this kind is due, and has not advanced for 60 seconds.";
     CERTIFICATE_EXPIRY_TIMESTAMP_SECONDS: Gauge "rq_certificate_expiry_timestamp_seconds"
         "Expiry time of this node's certificate, in seconds since the Unix epoch.";
 

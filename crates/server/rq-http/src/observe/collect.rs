@@ -69,6 +69,9 @@ pub(crate) fn collect(service: &Service) -> Vec<Family> {
     backups(&mut out, service);
     archive(&mut out, service);
     changes(&mut out, service);
+    for (job, stall) in service.slot.jobs() {
+        out.add(catalog::JOB_STALLED, &[("kind", job.name)], stall.is_some());
+    }
     for (usage, tls) in
         [("http", &service.options.tls), ("internode", &service.options.cluster.tls)]
     {

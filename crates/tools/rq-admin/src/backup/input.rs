@@ -13,6 +13,7 @@ use rq_blob::{
     Blob,
     codec::{self, Digest},
     encryption::{DecryptError, Identities, is_encrypted},
+    timeout::{bounded, bounded_reader, while_responsive},
 };
 use rq_health::history::LogPosition;
 use rq_mount_protocol::directory::APPLICATION_ID;
@@ -134,10 +135,13 @@ impl BackupInput {
             (Box::new(StandardInput::open()), None)
         } else {
             let file;
-            (file, recovered) = open_file(path, downloaded)?;
+            let opened = while_responsive(path, |path| open_file(path, downloaded));
+            (file, recovered) = opened.map_err(unreadable)??;
             database = file.database().map(Path::to_owned);
             let length = file.length();
-            (Box::new(file), length)
+            // A pipe is no store: its writer may take any time.
+            let reader = if length.is_some() { bounded_reader(path, file) } else { Box::new(file) };
+            (reader, length)
         };
         let (head, reader) = peek(reader).map_err(unreadable)?;
 
@@ -289,10 +293,14 @@ async fn compare(
     };
     let unreadable =
         |error: io::Error| Failure::new(Exit::Failed, format!("{}: {error}", copy.path));
-    let file = downloaded.map_or_else(|| File::open(path), File::try_clone).map_err(unreadable)?;
+    let open = || bounded(path, |path| File::open(path));
+    let file = downloaded.map_or_else(open, File::try_clone).map_err(unreadable)?;
     let progress = Progress::begin("reading", Some(copy.bytes), shown);
-    let checksum = Digest::of(WithProgress { inner: &file, progress }).map_err(unreadable)?;
-    (&file).rewind().map_err(unreadable)?;
+    let reader = WithProgress { inner: bounded_reader(path, file), progress };
+    let checksum = Digest::of(reader).map_err(unreadable)?;
+    if let Some(mut file) = downloaded {
+        file.rewind().map_err(unreadable)?;
+    }
     if checksum.sha256 == manifest.sha256 {
         return Ok(Some(copy));
     }

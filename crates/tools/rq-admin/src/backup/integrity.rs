@@ -8,7 +8,10 @@ use std::{
     thread,
 };
 
-use rq_blob::encryption::Identities;
+use rq_blob::{
+    encryption::Identities,
+    timeout::{bounded, bounded_reader, while_responsive},
+};
 use rq_sqlite::{AdoptError, ScriptError, needs_extension};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -110,8 +113,9 @@ pub async fn check_integrity(database: &Path, shown: ProgressMode) -> Result<(),
 
 /// Checks a database, and warns about the parts that could not be verified.
 fn check(name: &str, database: &Path) -> Result<(), Failure> {
-    let report =
-        rq_sqlite::examine_file(database).map_err(|error| integrity_error(name, &error))?;
+    let examined = while_responsive(database, rq_sqlite::examine_file)
+        .map_err(|error| Failure::new(Exit::Failed, format!("{name}: {error}")))?;
+    let report = examined.map_err(|error| integrity_error(name, &error))?;
     for warning in report.warnings() {
         rq_terminal::terminal::warn(&format!("{name}: {warning}"));
     }
@@ -128,7 +132,8 @@ pub(crate) async fn run_dump(dump: &Path, shown: ProgressMode) -> Result<(), Fai
     let running = tokio::task::spawn_blocking(move || {
         let database = directory.path().join("database");
         fs::File::create(&database).map_err(|error| scratch_error(&error))?;
-        let mut dump = fs::File::open(dump).map_err(|error| scratch_error(&error))?;
+        let file = bounded(&dump, |dump| fs::File::open(dump));
+        let mut dump = bounded_reader(&dump, file.map_err(|error| scratch_error(&error))?);
         rq_sqlite::run_script(&database, false, &mut dump).map_err(|error| dump_error(&error))
     });
     running.await.unwrap_or_else(|panic| Err(Failure::new(Exit::Failed, panic.to_string())))
@@ -157,9 +162,10 @@ fn verify_stored(
     let damaged =
         |reason: &str| Failure::new(Exit::Invalid, format!("{name} is damaged: {reason}"));
     let unreadable = |error: io::Error| Failure::new(Exit::Failed, format!("{name}: {error}"));
-    let open = || fs::File::open(stored).map_err(unreadable);
+    let open = || bounded(stored, |stored| fs::File::open(stored)).map_err(unreadable);
     let progress = Progress::begin("reading", Some(copy.bytes), shown);
-    let checksum = Digest::of(WithProgress { inner: open()?, progress }).map_err(unreadable)?;
+    let reader = WithProgress { inner: bounded_reader(stored, open()?), progress };
+    let checksum = Digest::of(reader).map_err(unreadable)?;
     if let Ok(manifest) = &copy.manifest
         && manifest.sha256 != checksum.sha256
     {

@@ -1,11 +1,15 @@
 //! Writes a backup to a file, a cloud object or standard output. A file or object appears complete or not at all.
 
 use std::{
+    fs::File,
     io::{self, IsTerminal as _, Write as _},
     path::Path,
 };
 
-use rq_blob::{Blob, Error, TemporaryName, Upload, UploadOptions};
+use rq_blob::{
+    Blob, Error, TemporaryName, Upload, UploadOptions,
+    timeout::{bounded, while_responsive},
+};
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::backup::{cloud, leftovers};
@@ -33,7 +37,11 @@ impl BackupOutput {
         }
         let blob = match cloud::bucket(path)? {
             Some(object) => check_object(path, &object, force).await.map(|()| object)?,
-            None => check_file(path, force).map(|()| Blob::file(path))?,
+            None => {
+                let checked = bounded(path, move |path| Ok(check_file(path, force)));
+                checked.map_err(|error| unwritable(path, &error))??;
+                Blob::file(path)
+            }
         };
         if let Some(path) = blob.local_path() {
             remove_partial_files(Path::new(&cloud::parent(&path.to_string_lossy())));
@@ -42,9 +50,7 @@ impl BackupOutput {
         let options =
             UploadOptions { temporary_name, overwrite: force, ..UploadOptions::default() };
         let upload = blob.upload(options).await.map_err(|error| failure(&blob, &error))?;
-        if let Some(file) = upload.temporary_file() {
-            leftovers::lock_for_writing(file);
-        }
+        change_lock(&upload, leftovers::lock_for_writing);
         Ok(Self::Blob { upload: Box::new(upload), blob })
     }
 
@@ -79,9 +85,7 @@ impl BackupOutput {
     pub(crate) async fn finish_writing(&mut self) -> Result<(), Failure> {
         let Self::Blob { upload, blob } = self else { return Ok(()) };
         upload.finish_writing().await.map_err(|error| failure(blob, &error))?;
-        if let Some(file) = upload.temporary_file() {
-            leftovers::lock_for_reading(file);
-        }
+        change_lock(upload, leftovers::lock_for_reading);
         Ok(())
     }
 
@@ -116,14 +120,25 @@ impl BackupOutput {
     }
 }
 
+/// Changes the lock on the temporary file of a local upload.
+fn change_lock(upload: &Upload, change: fn(&File)) {
+    // A duplicate of a descriptor shares its lock.
+    if let Some(path) = upload.temporary_path()
+        && let Some(Ok(file)) = upload.temporary_file().map(File::try_clone)
+    {
+        drop(while_responsive(path, move |_| change(&file)));
+    }
+}
+
 /// Removes the `.NAME.XXXXXX.partial` files of killed runs. A running job has a lock on its file.
 pub(crate) fn remove_partial_files(directory: &Path) {
-    leftovers::remove(directory, |name, _| {
+    let is_partial = |name: &str, _| {
         let stem = name.strip_prefix('.').and_then(|name| name.strip_suffix(".partial"));
         stem.and_then(|stem| stem.rsplit_once('.')).is_some_and(|(_, random)| {
             random.len() == 6 && random.bytes().all(|byte| byte.is_ascii_alphanumeric())
         })
-    });
+    };
+    drop(while_responsive(directory, move |directory| leftovers::remove(directory, is_partial)));
 }
 
 async fn check_object(url: &Path, object: &Blob, force: bool) -> Result<(), Failure> {

@@ -22,7 +22,7 @@ pub struct GlobalOptions {
     /// Timeout for connecting to a host
     #[arg(long, global = true, hide_short_help = true, value_name = "TIME", default_value = "5s", value_parser = duration, help_heading = "Connection")]
     pub connect_timeout: Duration,
-    /// Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    /// Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     #[arg(long, global = true, value_name = "TIME", value_parser = duration, help_heading = "Connection")]
     pub timeout: Option<Duration>,
     /// File with the private keys for encrypted backups and archives

@@ -13,6 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rq_blob::timeout::bounded;
 use rq_terminal::{
     failure::{Exit, Failure},
     status_line::Pause,
@@ -24,6 +25,7 @@ use crate::{
     backup::{catalog, spool::in_thread},
     cli::CronOptions,
     signals::unless_stopped,
+    store_timeout,
 };
 
 /// How a job appears in metrics and messages.
@@ -78,12 +80,13 @@ pub(crate) async fn run(
         Err(failure) => (None, Err(failure)),
         Ok(lock) => (lock, work.await),
     };
+    result = store_timeout::explain(result);
     if let Some(file) = &options.metrics {
         let written = job.write_metrics(file, began.elapsed(), result.as_ref().ok());
         result = result.and_then(|output| written.map(|()| output));
     }
     drop(lock);
-    run_hook(options, job, result).await
+    run_hook(options, job, store_timeout::explain(result)).await
 }
 
 /// Sleeps for `--jitter`, and takes the `--lock`.
@@ -105,7 +108,7 @@ async fn lock(context: &Context, path: &Path, wait: Option<Duration>) -> Result<
     let name = path.display();
     let refused = |exit, reason: &str| Failure::new(exit, format!("lock {name}: {reason}"));
     let unusable = |error: io::Error| refused(Exit::Failed, &error.to_string());
-    let file = open_lock_file(path).map_err(unusable)?;
+    let file = bounded(path, open_lock_file).map_err(unusable)?;
     match file.try_lock() {
         Ok(()) => return Ok(file),
         Err(TryLockError::WouldBlock) => {}
@@ -204,7 +207,7 @@ impl Job<'_> {
             values.extend(output.gauges.iter().cloned().map(Some));
         } else {
             // A missing or invalid file means no previous values.
-            let previous = fs::read_to_string(file).unwrap_or_default();
+            let previous = bounded(file, |file| fs::read_to_string(file)).unwrap_or_default();
             for (name, _) in self.gauges {
                 let value = previous.lines().find_map(|line| line.strip_prefix(&series(name)));
                 values.push(value.map(str::to_owned));

@@ -126,7 +126,7 @@ struct TaskFailure {
 impl WatchedFile {
     pub(super) fn new(
         path: PathBuf,
-        archive: Archive,
+        archive: &Archive,
         origin: Option<FileOrigin>,
         resources: &Arc<Resources>,
     ) -> Arc<Self> {
@@ -271,13 +271,14 @@ impl WatchedFile {
             _ if is_on_standby || self.plain.is_archived(1) => FileProgress::Running,
             _ => FileProgress::Starting,
         };
-        let mut archive = lock(&self.shared.status).clone();
+        let mut archive = self.shared.current_status();
         let message = |failure: &TaskFailure| failure.message.clone();
         // The next commit of a file on standby will be archived.
         archive.writing |= is_on_standby;
         archive.error = failure.map(message).or(archive.error);
         archive.upkeep_error =
             task(Task::Maintain).failure.as_ref().map(message).or(archive.upkeep_error);
+        self.shared.progress.set_failing(archive.error.is_some());
         archive.behind_since = archive.behind_since.or(task(Task::Record).requested);
         FileStatus { archive, progress }
     }

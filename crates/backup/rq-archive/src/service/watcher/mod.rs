@@ -247,7 +247,7 @@ impl Watcher {
             let file = self.archive.child(&name).map(|archive| {
                 WatchedFile::new(
                     options.path_of(&name),
-                    archive,
+                    &archive,
                     self.origins.remove(&name),
                     &self.resources,
                 )

@@ -1,6 +1,9 @@
 //! The work of each [`Task`], and the condition under which it is due.
 
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use rq_sqlite::TrackedSnapshot;
 use rq_sync::lock;
@@ -17,6 +20,10 @@ use crate::{
         temporary::create_scratch_directory,
     },
 };
+
+/// SQLite does not report its progress, so reading a database may take as long as at this rate, in
+/// bytes per second.
+const READ_RATE_MIN: u64 = 1 << 20;
 
 impl WatchedFile {
     /// Whether a task has work. Never blocks: a part that is locked is in use, and is checked again at the next poll.
@@ -142,6 +149,11 @@ impl WatchedFile {
         session: &Session,
         allows_shortcut: bool,
     ) -> Result<Option<(FilePlan, TrackedSnapshot)>, Error> {
+        // The database, too, may be on a share that hangs.
+        let step = self.shared.progress.begin();
+        let bytes = self.plain.path.metadata().map_or(0, |file| file.len());
+        step.allow(Duration::from_secs(bytes / READ_RATE_MIN));
+
         let mut recorder = lock(&session.recorder);
         let snapshot = source.snapshot(&self.plain, &self.resources.open_databases);
         source.may_be_new |= snapshot.is_err() && recorder.index.is_some();

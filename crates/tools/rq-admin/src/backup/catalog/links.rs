@@ -7,11 +7,16 @@ use std::{
 };
 
 use rq_backup::MANIFEST_SUFFIX;
+use rq_blob::timeout::bounded;
 
 use crate::backup::cloud;
 
 /// The backup to which a symbolic or hard link leads; `None` if `path` is itself the backup.
 pub(super) fn target_of(path: &Path) -> Option<PathBuf> {
+    bounded(path, |path| Ok(find_target(path))).ok()?
+}
+
+fn find_target(path: &Path) -> Option<PathBuf> {
     let file = path.metadata().ok().filter(fs::Metadata::is_file)?;
     let directory = PathBuf::from(cloud::parent(path.to_str()?));
     if path.is_symlink() {

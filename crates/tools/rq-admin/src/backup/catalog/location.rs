@@ -11,10 +11,10 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
-use rq_blob::{AtomicFile, Blob, BlobStore, Error, UnknownData};
+use rq_blob::{AtomicFile, Blob, BlobStore, Error, UnknownData, timeout::bounded};
 use rq_terminal::failure::{Exit, Failure};
 
-use crate::backup::cloud;
+use crate::{backup::cloud, store_timeout};
 
 /// The maximum that is read of a manifest or another small file.
 const SMALL_BYTES_MAX: usize = 1 << 20;
@@ -47,7 +47,8 @@ impl File {
 
     /// Whether this is a local file that this user may not read.
     pub(super) fn is_forbidden(&self) -> bool {
-        let error = self.local_path().and_then(|path| fs::File::open(path).err());
+        let open = |path: &Path| fs::File::open(path).map(drop);
+        let error = self.local_path().and_then(|path| bounded(path, open).err());
         error.is_some_and(|error| error.kind() == ErrorKind::PermissionDenied)
     }
 
@@ -130,7 +131,9 @@ impl fmt::Display for File {
 /// # Errors
 /// The file cannot be written.
 pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
-    let written = AtomicFile::with_content(path, content).and_then(|file| {
+    let content = content.to_owned();
+    let written = bounded(path, move |path| {
+        let file = AtomicFile::with_content(path, &content)?;
         if let Ok(old) = path.metadata() {
             // In a sticky directory, only the owner can replace the file, so root must not take it
             // over. For other users, this fails.
@@ -156,7 +159,7 @@ pub(crate) struct Entry {
 
 /// Whether a path or URL names a directory: it ends with `/`, or is an existing local directory.
 pub(crate) fn is_directory(path: &Path) -> bool {
-    cloud::bare(&path.to_string_lossy()).ends_with('/') || path.is_dir()
+    cloud::bare(&path.to_string_lossy()).ends_with('/') || store_timeout::is_dir(path)
 }
 
 impl Directory {
@@ -200,7 +203,10 @@ impl Directory {
             // A link needs no space, but some file systems have none, and another user's file
             // cannot be linked.
             Some((from, to)) => {
-                fs::hard_link(from, to).or_else(|_| fs::rename(from, to)).map_err(Error::file(to))
+                let from = from.to_owned();
+                let link =
+                    move |to: &Path| fs::hard_link(&from, to).or_else(|_| fs::rename(&from, to));
+                bounded(to, link).map_err(Error::file(to))
             }
             None => self.0.copy(from, to).await,
         };

@@ -23,6 +23,7 @@ use std::{
 };
 
 use rq_archive::At;
+use rq_blob::timeout::bounded;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -43,6 +44,7 @@ pub(crate) use self::{
     preservation::preserve_replaced,
     time::{age, name_by_time, time_in_name, whole_seconds},
 };
+use crate::store_timeout;
 
 /// Writes the manifest next to a backup.
 ///
@@ -103,15 +105,13 @@ pub(crate) async fn announce_replacement(path: &Path, new: &Manifest) -> Result<
 /// The file system refuses the change.
 pub(crate) fn set_mode(path: &Path, mode: u32) -> Result<(), Failure> {
     let files = [path.with_added_extension(SUFFIX.trim_start_matches('.')), path.to_owned()];
-    files
-        .iter()
-        .try_for_each(|file| fs::set_permissions(file, fs::Permissions::from_mode(mode)))
-        .map_err(|error| {
-            Failure::new(
-                Exit::Sql,
-                format!("{} exists, but --file-mode failed: {error}", path.display()),
-            )
-        })
+    let set = move |file: &Path| fs::set_permissions(file, fs::Permissions::from_mode(mode));
+    files.iter().try_for_each(|file| bounded(file, set)).map_err(|error| {
+        Failure::new(
+            Exit::Sql,
+            format!("{} exists, but --file-mode failed: {error}", path.display()),
+        )
+    })
 }
 
 /// Removes the manifest of a backup, if there is one.
@@ -159,7 +159,7 @@ async fn resolve_among(path: &Path, at: Option<At>, warns: bool) -> Result<PathB
     if at.is_some_and(|at| at != At::Latest)
         && !path.to_string_lossy().contains("://")
         && path != Path::new("-")
-        && matches!(path.try_exists(), Ok(false))
+        && store_timeout::is_missing(path)
     {
         let message = format!(
             "{} does not exist; the archive or the backups must be reachable from the machine on which rqctl runs",

@@ -14,7 +14,7 @@ use super::{
     location::{Directory, File},
     manifest::Manifest,
 };
-use crate::backup::cloud;
+use crate::{backup::cloud, store_timeout};
 
 /// Gives the backup at `path` another name, unless `new` continues it. Returns whether it did.
 ///
@@ -57,8 +57,12 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
 fn has_unknown_origin(old: &BackupFile) -> bool {
     let lacks_manifest = old.manifest.as_ref().is_err_and(|problem| !problem.is_damaged());
     // A job that removes its manifest after every run must not fill the disk with kept files.
-    let is_first = !Path::new(&format!("{}.unknown", old.path)).exists();
-    lacks_manifest && old.bytes > 0 && !old.is_empty && Path::new(&old.path).is_file() && is_first
+    let is_first = store_timeout::is_missing(Path::new(&format!("{}.unknown", old.path)));
+    lacks_manifest
+        && old.bytes > 0
+        && !old.is_empty
+        && store_timeout::is_file(Path::new(&old.path))
+        && is_first
 }
 
 /// The suffix for the name of a backup that must be kept, and the reason.
@@ -85,7 +89,8 @@ async fn keep(directory: &Directory, name: &str, suffix: &str) -> Result<File, F
     }
     directory.preserve(name, &kept).await?;
     let manifest = format!("{name}{SUFFIX}");
-    let has_manifest = directory.file(&manifest)?.local_path().is_none_or(Path::exists);
+    let has_manifest =
+        directory.file(&manifest)?.local_path().is_none_or(|path| !store_timeout::is_missing(path));
     if has_manifest {
         directory.preserve(&manifest, &format!("{kept}{SUFFIX}")).await?;
     }

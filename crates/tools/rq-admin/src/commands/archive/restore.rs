@@ -29,6 +29,7 @@ use crate::{
     },
     commands::restore::{file, hint::diff_hint},
     signals::unless_stopped,
+    store_timeout,
 };
 
 /// The restore point to use, with its archive.
@@ -49,7 +50,9 @@ pub(crate) async fn choose(
     at: Option<At>,
     prefers_archive: bool,
 ) -> Result<Option<ChosenPoint>, Failure> {
-    let Some(url) = source.to_str().filter(|url| url.contains("://") || source.is_dir()) else {
+    let Some(url) =
+        source.to_str().filter(|url| url.contains("://") || store_timeout::is_dir(source))
+    else {
         return Ok(None);
     };
     // An invalid identity file must not look like a missing archive below.

@@ -10,6 +10,7 @@ use crate::{
     Context,
     backup::{cloud, input::key_failure},
     cli::ArchiveUrl,
+    store_timeout,
 };
 
 /// The location that the user has given, or else the archive that the cluster reports, or else the profile's store.
@@ -50,7 +51,7 @@ pub(in crate::commands) async fn location(
 /// Whether a location is a local path at which this machine has no directory.
 pub(in crate::commands) fn is_missing_directory(url: &str) -> bool {
     let path = url.strip_prefix("file://").unwrap_or(url);
-    !path.contains("://") && !Path::new(path).is_dir()
+    !path.contains("://") && !store_timeout::is_dir(Path::new(path))
 }
 
 /// Adapts the URL that a node reports. The profile knows best how to reach the bucket from this machine.

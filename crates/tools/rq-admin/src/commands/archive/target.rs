@@ -9,6 +9,7 @@ use super::store::{list, with};
 use crate::{
     Context,
     cli::{ArchiveUrl, RecoveryTarget},
+    store_timeout,
 };
 
 /// Resolves a target in an archive.
@@ -25,7 +26,7 @@ pub(in crate::commands) async fn resolve_in(
     location: &Path,
     target: &RecoveryTarget,
 ) -> Result<At, Failure> {
-    if matches!(target, RecoveryTarget::Point(_)) || location.is_file() {
+    if matches!(target, RecoveryTarget::Point(_)) || store_timeout::is_file(location) {
         return resolve_among(&[], target);
     }
     match list(context, &ArchiveUrl { url: Some(location.display().to_string()) }).await {

@@ -26,6 +26,7 @@ use crate::{
     commands::restore::file,
     counted,
     signals::unless_stopped,
+    store_timeout,
 };
 
 /// What is done with the restore point of each database.
@@ -249,7 +250,10 @@ async fn find_source(
     let is_url = |path: &Path| path.to_string_lossy().contains("://");
     let is_directory = catalog::is_directory(to);
     let may_be_directory = to.extension().is_none() && !to.exists() && to != Path::new("-");
-    if is_url(to) || !(is_directory || may_be_directory) || !(is_url(source) || source.is_dir()) {
+    if is_url(to)
+        || !(is_directory || may_be_directory)
+        || !(is_url(source) || store_timeout::is_dir(source))
+    {
         return Ok(None);
     }
     let listed =

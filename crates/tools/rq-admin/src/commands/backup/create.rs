@@ -47,6 +47,7 @@ use crate::{
     commands::cron::{self, JobOutput},
     rqlite::RqliteNode,
     signals::unless_stopped,
+    store_timeout,
 };
 
 /// The delay before the first retry. It doubles with each retry.
@@ -159,7 +160,7 @@ async fn create_unless_recent(
     let client = context.without_default_timeout(&context.client()?);
     let mut pause = FIRST_RETRY_DELAY;
     for left in (0..=args.retries).rev() {
-        match attempt(context, args, params, &client).await {
+        match store_timeout::explain(attempt(context, args, params, &client).await) {
             Err(failure) if left > 0 && is_transient(failure.exit) => {
                 let (number, seconds) = (args.retries - left + 1, pause.as_secs());
                 let plan = format!("retry {number} of {} in {seconds} s", args.retries);
@@ -513,7 +514,7 @@ pub(super) fn destination(args: &BackupCreate, time: Timestamp) -> Result<PathBu
     if !catalog::is_directory(named) {
         return Ok(named.clone());
     }
-    if cloud::folder(named)?.is_none() && !named.is_dir() {
+    if cloud::folder(named)?.is_none() && !store_timeout::is_dir(named) {
         let message = format!("directory {} does not exist; create it first", named.display());
         return Err(Failure::new(Exit::NotFound, message));
     }

@@ -10,14 +10,15 @@ use rq_terminal::{
 use serde_json::json;
 
 use crate::{
-    Context, backup::cloud, cli::Store, commands::archive::store::location, signals::unless_stopped,
+    Context, backup::cloud, cli::Store, commands::archive::store::location,
+    signals::unless_stopped, store_timeout,
 };
 
 /// `store`.
 pub async fn run(context: &Context, Store::Check { url }: &Store) -> Result<(), Failure> {
     let url = location(context, url.as_deref()).await?;
     let store = BlobStore::open(&url).map_err(|error| cloud::invalid(&url, &error))?;
-    if store.provider().is_none() && !Path::new(&store.to_string()).is_dir() {
+    if store.provider().is_none() && !store_timeout::is_dir(Path::new(&store.to_string())) {
         return Err(Failure::new(
             Exit::NotFound,
             format!("directory {store} does not exist; create it first"),

@@ -16,6 +16,7 @@ use crate::{
         catalog::{self, BackupFile, Directory, TestResult},
         integrity::{VerifiedBackup, examine},
     },
+    store_timeout,
 };
 
 /// `backup verify`.
@@ -68,7 +69,9 @@ pub(super) async fn several(
                 names.extend(report.names);
                 text.push_str(&report.text);
             }
-            Err(failure) if failure.exit.is_signal() => return Err(failure),
+            Err(failure) if failure.exit.is_signal() || failure.exit == Exit::TimedOut => {
+                return Err(failure);
+            }
             Err(failure) => failures.push(failure),
         }
     }
@@ -95,7 +98,8 @@ pub(super) async fn examine_for_damage(
     context: &Context,
     copy: &BackupFile,
 ) -> Result<VerifiedBackup, Failure> {
-    let examined = examine(context, copy).await;
+    // A read that has timed out must not be recorded as damage.
+    let examined = store_timeout::explain(examine(context, copy).await);
     if matches!(examined, Err(Failure { exit: Exit::Invalid, .. })) {
         record(context, copy, TestResult::Damaged).await;
     }

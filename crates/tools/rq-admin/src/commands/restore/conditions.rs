@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use rq_blob::timeout::bounded;
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::json;
 
@@ -11,6 +12,7 @@ use crate::{
     backup::catalog::{self, BackupFile, Directory},
     cli::RestoreFrom,
     commands::archive::store::{blocking, open_at},
+    store_timeout,
 };
 
 /// The reason for which `--if-missing` leaves a cluster alone.
@@ -44,10 +46,9 @@ pub(super) fn report_skipped(context: &Context, source: &str, reason: &str) -> R
 /// unsuitable backups later: starting empty would hide them.
 async fn has_nothing(context: &Context, source: &Path) -> Result<bool, Failure> {
     let Some(url) = source.to_str() else { return Ok(false) };
-    if url == "-" || (!url.contains("://") && !source.is_dir()) {
+    if url == "-" || (!url.contains("://") && !store_timeout::is_dir(source)) {
         return Ok(url != "-"
-            && source
-                .symlink_metadata()
+            && bounded(source, Path::symlink_metadata)
                 .is_err_and(|it| it.kind() == std::io::ErrorKind::NotFound));
     }
     if blocking(&open_at(context, url)?, |archive| Ok(archive.catalog()?.highest())).await? > 0 {

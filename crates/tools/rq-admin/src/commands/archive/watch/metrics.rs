@@ -55,6 +55,9 @@ const METRICS: [Metric; 11] = [
     }),
 ];
 
+const STALLED_HEADER: &str = "# HELP rq_job_stalled Whether work of this kind is due, and has not \
+    advanced for 60 seconds.\n# TYPE rq_job_stalled gauge\n";
+
 pub(super) async fn bind(address: Option<SocketAddr>) -> Result<Option<TcpListener>, Failure> {
     let Some(address) = address else { return Ok(None) };
     let bound = TcpListener::bind(address).await;
@@ -107,6 +110,11 @@ async fn respond(
 }
 
 fn render(state: &WatchState, file_name: &str) -> String {
+    let label = |name: &str| {
+        let name = if name.is_empty() { file_name } else { name };
+        name.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+    };
+
     let mut text = String::new();
     for (metric, help, value) in METRICS {
         let kind = if metric.ends_with("_total") { "counter" } else { "gauge" };
@@ -114,12 +122,17 @@ fn render(state: &WatchState, file_name: &str) -> String {
             "# HELP rq_archive_{metric} {help}\n# TYPE rq_archive_{metric} {kind}\n"
         ));
         for (name, file) in &state.files {
-            let name = if name.is_empty() { file_name } else { name };
-            let label = name.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-            text.push_str(&format!(
-                "rq_archive_{metric}{{database=\"{label}\"}} {}\n",
-                value(&file.archive)
-            ));
+            let label = label(name);
+            let value = value(&file.archive);
+            text.push_str(&format!("rq_archive_{metric}{{database=\"{label}\"}} {value}\n"));
+        }
+    }
+
+    text.push_str(STALLED_HEADER);
+    for (name, file) in &state.files {
+        for (kind, is_stalled) in state.stalls(&file.archive) {
+            let labels = format!("database=\"{}\",kind=\"{kind}\"", label(name));
+            text.push_str(&format!("rq_job_stalled{{{labels}}} {}\n", u8::from(is_stalled)));
         }
     }
     text

@@ -176,6 +176,8 @@ async fn run(
 ) -> Result<u8, Failure> {
     let StartedWatch { scratch, watcher, listener, child } = started;
     scratch.announce_started();
+    // From here on, an outage of the store is reported and waited out.
+    rq_blob::timeout::set(None);
     // Each open database takes several descriptors. The command keeps the original limit.
     let files = getrlimit(Resource::Nofile);
     // macOS reports no hard limit, yet can refuse more than 10,240 files.
@@ -191,9 +193,7 @@ async fn run(
         Err(failure) if code != 0 => terminal::warn(&failure.message),
         finished => finished?,
     }
-    if let Some(heartbeat) =
-        heartbeat.filter(|_| args.once && monitor.state().is_well(args.interval))
-    {
+    if let Some(heartbeat) = heartbeat.filter(|_| args.once && monitor.state().is_well()) {
         heartbeat.send().await.unwrap_or_else(|message| terminal::warn(&message));
     }
     Ok(code)
@@ -258,7 +258,7 @@ async fn serve(
 ) -> Infallible {
     let heartbeats = async {
         let Some(heartbeat) = heartbeat else { return pending().await };
-        heartbeat.run(|| async { monitor.state().is_well(args.interval) }, terminal::warn).await
+        heartbeat.run(|| async { monitor.state().is_well() }, terminal::warn).await
     };
     tokio::select! {
         never = heartbeats => never,

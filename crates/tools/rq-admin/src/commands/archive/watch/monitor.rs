@@ -11,13 +11,11 @@ use std::{
 };
 
 use rq_archive::{FileProgress, FileStatus, Status, Watcher};
+use rq_blob::STALL_LIMIT;
 use rq_terminal::terminal;
 use tokio::sync::watch;
 
 use crate::backup::catalog;
-
-/// How much longer than the interval a commit may wait for the archive, or the watcher for its next poll.
-const LAG_ALLOWED: Duration = Duration::from_secs(60);
 
 /// The state of a watcher at one poll.
 pub(super) struct WatchState {
@@ -94,18 +92,24 @@ impl Monitor {
 
 impl WatchState {
     /// Whether there are databases, and each has a current archive without a known fault.
-    pub(super) fn is_well(&self, interval: Duration) -> bool {
+    pub(super) fn is_well(&self) -> bool {
         let is_well = |FileStatus { archive, progress }: &FileStatus| {
             matches!(progress, FileProgress::Running | FileProgress::Complete)
                 && errors(archive).iter().all(Option::is_none)
                 && archive.proof.error.is_none()
                 && archive.lost.is_empty()
-                && lag(archive).saturating_sub(interval) < LAG_ALLOWED
+                && !self.stalls(archive).iter().any(|(_, is_stalled)| *is_stalled)
         };
-        !self.files.is_empty()
-            && self.search_errors.is_empty()
-            && self.polled.elapsed() < LAG_ALLOWED
-            && self.files.values().all(is_well)
+        !self.files.is_empty() && self.search_errors.is_empty() && self.files.values().all(is_well)
+    }
+
+    /// For each job of an archive, whether it is stalled. The polling thread can hang too.
+    pub(super) fn stalls(&self, archive: &Status) -> [(&'static str, bool); 2] {
+        let is_unpolled = self.polled.elapsed() >= STALL_LIMIT;
+        [
+            ("archive", is_unpolled || archive.stalled_seconds.is_some()),
+            ("restore_test", archive.restore_test_stalled_seconds.is_some()),
+        ]
     }
 
     fn report_changes(&self, before: &Self, is_quiet: bool) {
@@ -199,7 +203,18 @@ fn findings(status: &Status) -> Vec<String> {
     let omitted = status.proof.checksums_only.iter().map(|test| {
         format!("there was no restore test, and only checksums were compared: {}", test.reason)
     });
-    test.chain(omitted).chain(emptied).chain(status.lost.clone()).collect()
+    let mut findings: Vec<_> =
+        test.chain(omitted).chain(emptied).chain(status.lost.clone()).collect();
+
+    // An error says more than a stall.
+    let stall = status.stalled_seconds.or(status.restore_test_stalled_seconds);
+    if stall.is_some() && status.error.is_none() {
+        findings.push(format!(
+            "the work on {} is stalled; check that the store and the database's disk respond",
+            status.url
+        ));
+    }
+    findings
 }
 
 /// The errors of a store vary with each attempt, so only another problem of the file itself counts as new.
@@ -217,7 +232,7 @@ mod tests {
         fn archive(state: &mut WatchState) -> &mut Status {
             &mut state.files.get_mut("b").unwrap().archive
         }
-        let faults: [fn(&mut WatchState); 8] = [
+        let faults: [fn(&mut WatchState); 10] = [
             |state| state.files.clear(),
             |state| state.files.extend([("new".to_owned(), FileStatus::default())]),
             |state| state.search_errors.push(String::new()),
@@ -225,7 +240,9 @@ mod tests {
             |state| archive(state).upkeep_error = Some(String::new()),
             |state| archive(state).proof.error = Some(String::new()),
             |state| archive(state).lost.push(String::new()),
-            |state| archive(state).behind_since = Some(catalog::now() - 2 * LAG_ALLOWED),
+            |state| archive(state).stalled_seconds = Some(60),
+            |state| archive(state).restore_test_stalled_seconds = Some(60),
+            |state| state.polled -= STALL_LIMIT,
         ];
         for (number, fault) in faults.iter().enumerate() {
             let file = FileStatus { progress: FileProgress::Running, ..FileStatus::default() };
@@ -236,9 +253,11 @@ mod tests {
                 is_closing: false,
                 polled: Instant::now(),
             };
-            assert!(state.is_well(Duration::ZERO));
+            // A slow upload is no fault.
+            archive(&mut state).behind_since = Some(catalog::now() - 10 * STALL_LIMIT);
+            assert!(state.is_well());
             fault(&mut state);
-            assert!(!state.is_well(Duration::ZERO), "fault {number}");
+            assert!(!state.is_well(), "fault {number}");
         }
     }
 }
