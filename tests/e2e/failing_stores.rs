@@ -118,3 +118,62 @@ fn an_empty_cluster_serves_no_query_and_no_backup_while_it_fetches_its_database(
     }
     nodes.iter_mut().for_each(Node::kill);
 }
+
+#[test]
+fn no_member_serves_the_empty_database_while_the_leader_restores() {
+    let desk = Desk::new();
+    desk.ok("mkdir leader ready; sqlite3 ready/db 'CREATE TABLE t AS SELECT 7 AS v'");
+    // The leader's download waits until something is written into this FIFO.
+    desk.ok("mkfifo leader/db");
+    let (http, raft) = rq_tests::free_addresses();
+    let restore = file_store(&desk, "leader");
+    let flags = ["-auto-restore", &restore, "-bootstrap-expect", "1", "-join", &raft];
+    let leader = Node::builder().addresses(&http, &raft).flags(flags).errors_expected().spawn();
+    wait_until("the leader downloads", || leader.log().contains("auto-restore: downloading"));
+
+    // One member has its backup at once, one gives up on it, and one was never to restore anything.
+    let location = json!({ "dir": desk.path("missing"), "name": "db" });
+    let optional = json!({ "type": "file", "continue_on_failure": true, "sub": location });
+    let members = [
+        (format!("-auto-restore={}", file_store(&desk, "ready")), "auto-restore: downloaded"),
+        (format!("-auto-restore={optional}"), "continuing with node startup anyway"),
+        ("-raft-non-voter".to_owned(), "successfully joined"),
+    ];
+    let members = members.map(|(flag, line)| {
+        let member = Node::builder().flags([&flag, "-join", &raft]).errors_expected().spawn();
+        wait_until(line, || member.log().contains(line));
+        member
+    });
+    let local_read = "/db/query?level=none&q=SELECT+1";
+    wait_until("the replica knows", || members[2].get(local_read).text().contains("not ready"));
+
+    let steps = ["BEGIN", "SELECT count(*) FROM sqlite_schema"];
+    let steps = steps.map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    for node in members.iter().chain([&leader]) {
+        let linearizable = "/db/query?level=linearizable&q=SELECT+1";
+        for target in ["/readyz", local_read, linearizable, "/db/backup", "/db/backup?noleader"] {
+            let response = node.get(target).text();
+            assert!(response.contains("not ready"), "{target}: {response}");
+        }
+        let response = node.post("/v2/pipeline", json!({ "requests": steps }).to_string()).text();
+        assert!(response.contains("not ready"), "{response}");
+    }
+
+    desk.ok("cat ready/db > leader/db");
+    for node in members.iter().chain([&leader]) {
+        wait_until("the node is ready", || node.get("/readyz").status == 200);
+        assert_eq!(node.value("SELECT v FROM t"), 7);
+    }
+}
+
+#[test]
+fn followers_start_empty_if_their_leader_does() {
+    let desk = Desk::new();
+    desk.ok("mkdir ready; sqlite3 ready/db 'CREATE TABLE t (v)'");
+    let location = json!({ "dir": desk.path("missing"), "name": "db" });
+    let optional = json!({ "type": "file", "continue_on_failure": true, "sub": location });
+    let leader = Node::builder().flags([format!("-auto-restore={optional}")]).start();
+    let flags = ["-auto-restore", &file_store(&desk, "ready"), "-join", leader.raft_addr()];
+    let follower = Node::builder().flags(flags).start();
+    assert_eq!(follower.value("SELECT count(*) FROM sqlite_schema"), 0);
+}

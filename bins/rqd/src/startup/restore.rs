@@ -2,6 +2,10 @@
 //!
 //! An empty node that has peers joins them first, so that a replacement never depends on the store.
 //! It downloads the backup only if the cluster turns out to be empty too.
+//!
+//! The leader decides when the cluster starts to serve: once its backup is in place, or once it has
+//! found that there is none. Until then no node serves the empty database, whatever the outcome of
+//! its own download.
 
 use std::{env, error::Error, fs, pin::pin, time::Duration};
 
@@ -66,7 +70,48 @@ pub(super) fn expect(config: &Config, node: &Node) {
         node.record_predecessor(Predecessor { cluster, term, index });
     }
     let is_wanted = config.auto_restore.is_some() || config.archive.restore.is_some();
-    node.set_awaits_initial_database(is_wanted && node.is_untouched().unwrap_or(true));
+    if has_data(node) {
+        return;
+    }
+    node.set_awaits_initial_database(is_wanted);
+    node.set_lacks_initial_database(is_wanted);
+    tokio::spawn(wait_for_leader_to_serve(node.clone(), is_wanted));
+}
+
+/// Keeps an empty node from serving while its leader has a restore pending. That includes a node
+/// for which no restore `is_wanted`, such as a read replica.
+async fn wait_for_leader_to_serve(node: Node, is_wanted: bool) {
+    while !has_data(&node) {
+        if node.is_leader() {
+            if !is_wanted || !node.awaits_initial_database() {
+                break;
+            }
+        } else if let Some(is_pending) = is_pending_on_leader(&node).await {
+            if is_pending {
+                node.set_lacks_initial_database(true);
+            } else if node.sync(SYNC_TIMEOUT).await.is_ok() && !node.is_leader() {
+                // This node has whatever the leader has restored.
+                break;
+            }
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    node.set_lacks_initial_database(false);
+}
+
+/// Whether another node leads, and has a restore pending; `None` if no such node responds.
+async fn is_pending_on_leader(node: &Node) -> Option<bool> {
+    let leader = node.contact_leader(SYNC_TIMEOUT, 0).await.ok()?;
+    let report = leader.reached.ok()?;
+    (leader.member.id != node.id()).then_some(report.lacks_initial_database)
+}
+
+/// Records that this node has nothing more to restore. A follower still waits for its leader.
+fn end_restore(node: &Node) {
+    node.set_awaits_initial_database(false);
+    if node.is_leader() || node.is_alone() || has_data(node) {
+        node.set_lacks_initial_database(false);
+    }
 }
 
 /// Does what must precede the forming of the cluster, and returns the rest of the restore.
@@ -91,7 +136,6 @@ pub(super) async fn prepare(
         fetch(backup, &downloader, &slot).await
     };
     if is_wanted && may_have_cluster && !has_data(node) {
-        node.set_fetches_initial_database(true);
         return Ok(Some(Box::pin(restore_unless_peers_have_data(download, node.clone()))));
     }
     let Some(restore) = Box::pin(download).await? else { return Ok(None) };
@@ -104,8 +148,11 @@ async fn restore_unless_peers_have_data(
     node: Node,
 ) -> Result<(), String> {
     let mut download = pin!(download);
-    // Only a node that has caught up with a leader knows that the cluster is empty.
-    while !has_data(&node) && node.sync(SYNC_TIMEOUT).await.is_err() {
+    // The cluster is known to be empty if its leader says so, or once this node has caught up.
+    while !has_data(&node)
+        && is_pending_on_leader(&node).await != Some(true)
+        && node.sync(SYNC_TIMEOUT).await.is_err()
+    {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     if has_data(&node) {
@@ -129,7 +176,6 @@ async fn restore_unless_peers_have_data(
             return Ok(());
         }
     };
-    node.set_fetches_initial_database(false);
     match downloaded {
         Ok(Some(restore)) => restore.run(node).await,
         Ok(None) => Ok(()),
@@ -150,8 +196,7 @@ fn has_data(node: &Node) -> bool {
 
 fn skip_restore(node: &Node) {
     tracing::info!("the cluster has data: auto-restore is skipped");
-    node.set_awaits_initial_database(false);
-    node.set_fetches_initial_database(false);
+    end_restore(node);
 }
 
 /// Unlike `scratch/`, this directory survives a restart, so that an interrupted restore resumes.
@@ -189,7 +234,7 @@ async fn from_archive(
     let skip = |reason| {
         remove_interrupted(node);
         tracing::info!(component = "archive", "{reason}: -restore-from is skipped");
-        node.set_awaits_initial_database(false);
+        end_restore(node);
         Ok(None)
     };
     if !node.is_untouched().map_err(|error| error.to_string())? {
@@ -257,7 +302,7 @@ async fn fetch(
     let Some(config) = config else { return Ok(None) };
     if !node.is_untouched().map_err(|error| error.to_string())? {
         tracing::info!("this node has data: auto-restore is skipped");
-        node.set_awaits_initial_database(false);
+        end_restore(node);
         return Ok(None);
     }
     let file = node.scratch_file();
@@ -305,7 +350,7 @@ async fn fetch(
                 "failed to download auto-restore file: {}, continuing with node startup anyway",
                 ErrorChain(&error)
             );
-            node.set_awaits_initial_database(false);
+            end_restore(node);
             Ok(None)
         }
         Err(error) => Err(format!("failed to download auto-restore file: {}", ErrorChain(&error))),
@@ -354,6 +399,7 @@ impl Restore {
         }
         match node.begin_with(self.file).await {
             Ok(true) => {
+                end_restore(&node);
                 tracing::info!("auto-restore: the backup is in place");
                 if self.is_chosen {
                     node.record_restore().await;
@@ -369,13 +415,13 @@ impl Restore {
                     drop(tokio::task::spawn_blocking(move || catalog.release(Some(txid))).await);
                 }
             }
-            Ok(false) => tracing::info!("the cluster has data: auto-restore is skipped"),
+            Ok(false) => skip_restore(&node),
             // A backup that exists but is damaged never leads to an empty start.
             Err(error)
                 if self.continue_on_failure && !matches!(error, ReplacementError::Adopt(_)) =>
             {
                 tracing::error!("auto-restore failed, the database stays empty: {error}");
-                node.set_awaits_initial_database(false);
+                end_restore(&node);
             }
             Err(error) => return Err(format!("auto-restore failed: {error}")),
         }

@@ -36,11 +36,11 @@ async fn examine(call: &HttpCall<'_>) -> Readiness {
     let Some(leader) = node.leader() else { return Readiness::NoLeader };
     if leader.id != node.id() {
         match node.contact_leader(call.timeout(), call.retries()).await {
-            Ok(contact) => {
-                if let Err(error) = contact.reached {
-                    return Readiness::LeaderNotContactable { error: error.text };
-                }
-            }
+            Ok(contact) => match contact.reached {
+                Ok(leader) if leader.lacks_initial_database => return Readiness::StoreNotReady,
+                Ok(_) => {}
+                Err(error) => return Readiness::LeaderNotContactable { error: error.text },
+            },
             Err(Error::LeaderNotFound) => return Readiness::NoLeader,
             Err(error) => return Readiness::LeaderNotContactable { error: error.to_string() },
         }

@@ -53,6 +53,7 @@ pub(crate) struct Progress {
     pub(crate) demand: ReadDemand,
     is_outvoted: AtomicBool,
     awaits_copy: AtomicBool,
+    lacks_initial_database: AtomicBool,
     health: Mutex<Health>,
     pub(crate) damage: DamageRecord,
     applying: Mutex<Option<CurrentEntry>>,
@@ -163,6 +164,7 @@ impl Progress {
             demand: ReadDemand::default(),
             is_outvoted: AtomicBool::new(false),
             awaits_copy: AtomicBool::new(false),
+            lacks_initial_database: AtomicBool::new(false),
             health: Mutex::default(),
             damage: DamageRecord::default(),
             applying: Mutex::default(),
@@ -449,6 +451,7 @@ impl Progress {
     /// # Errors
     /// The reason why it may not.
     pub(crate) fn admit_read(&self) -> Result<(), Error> {
+        self.check_has_initial_database()?;
         if !self.rejects_reads.load(Ordering::Acquire) {
             return Ok(());
         }
@@ -504,6 +507,20 @@ impl Progress {
 
     pub(crate) fn set_awaits_copy(&self, awaits: bool) {
         self.awaits_copy.store(awaits, Ordering::Release);
+    }
+
+    /// Whether the database is empty only because a new cluster has not restored its backup yet.
+    pub(crate) fn lacks_initial_database(&self) -> bool {
+        self.lacks_initial_database.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn set_lacks_initial_database(&self, lacks: bool) {
+        self.lacks_initial_database.store(lacks, Ordering::Release);
+    }
+
+    /// Keeps reads and backups from taking the empty database for the one that is being restored.
+    pub(crate) fn check_has_initial_database(&self) -> Result<(), Error> {
+        if self.lacks_initial_database() { Err(Error::NotReady) } else { Ok(()) }
     }
 
     /// Why the node no longer participates in its cluster, if so.

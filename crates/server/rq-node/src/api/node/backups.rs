@@ -46,7 +46,6 @@ impl Node {
     ) -> Result<Backup, CopyError> {
         let own = own || self.is_stalled_leader(timeout).await?;
         let inner = self.inner();
-        inner.check_has_initial_database()?;
         let prepared = inner.serving.reads.prepare_copy(own, timeout).await;
         prepared.map_err(|error| inner.serving.transactions.explain_timeout(error))?;
         inner.serving.reads.state.copier.unread_backup().await

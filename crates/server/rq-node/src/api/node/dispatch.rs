@@ -373,7 +373,10 @@ impl Node {
             RpcRequest::Barrier(()) => {
                 inner.replication.consensus.barrier().await.map(|_| RpcResponse::Done(()))
             }
-            RpcRequest::ReadIndex(()) => inner.read_index().await.map(RpcResponse::Index),
+            RpcRequest::ReadIndex(()) => {
+                inner.state.progress.check_has_initial_database()?;
+                inner.read_index().await.map(RpcResponse::Index)
+            }
             RpcRequest::Reach(query) => Ok(reads.passing.report(query.index).await.into()),
             RpcRequest::Interrupt(query) => Ok(interrupt(reads, query.index).await.into()),
             RpcRequest::Join(newcomer) => {

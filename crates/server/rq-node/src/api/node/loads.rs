@@ -155,9 +155,10 @@ impl Node {
         self.inner().serving.writes.awaits_initial_database.store(awaits, Ordering::Relaxed);
     }
 
-    /// Whether this node is not ready even as a follower, because the initial database is being fetched.
-    pub fn set_fetches_initial_database(&self, fetches: bool) {
-        self.inner().serving.writes.fetches_initial_database.store(fetches, Ordering::Relaxed);
+    /// Whether this node is not ready and refuses reads and backups, in any role, because its
+    /// cluster has not restored its initial database yet. A leader tells its followers so.
+    pub fn set_lacks_initial_database(&self, lacks: bool) {
+        self.inner().state.progress.set_lacks_initial_database(lacks);
     }
 
     /// Replaces the database with a SQLite file as soon as this node is the leader, unless the database has data by

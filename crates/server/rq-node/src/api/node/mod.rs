@@ -170,7 +170,6 @@ impl Node {
         own: bool,
         wait_timeout: Duration,
     ) -> Result<DatabaseCopy, CopyError> {
-        self.inner.check_has_initial_database()?;
         self.inner.serving.reads.copy_database(form, own, wait_timeout).await
     }
 
@@ -185,18 +184,10 @@ impl Node {
 }
 
 impl Inner {
-    /// Keeps queries and backups from taking the empty database for the one that is being fetched.
-    fn check_has_initial_database(&self) -> Result<(), Error> {
-        if self.serving.writes.fetches_initial_database.load(Ordering::Relaxed) {
-            return Err(Error::NotReady);
-        }
-        Ok(())
-    }
-
     fn is_ready(&self) -> bool {
         let view = self.replication.consensus.view();
         let writes = &self.serving.writes;
-        let lacks_initial_database = writes.fetches_initial_database.load(Ordering::Relaxed)
+        let lacks_initial_database = self.state.progress.lacks_initial_database()
             || (view.leads && writes.awaits_initial_database.load(Ordering::Relaxed));
         view.leader.is_some() && !view.pending && !lacks_initial_database
             && self.has_caught_up(&view)

@@ -39,6 +39,8 @@ pub struct MemberReport {
     pub commit_index: u64,
     /// Free bytes on the member's data disk, if known.
     pub free_bytes: Option<u64>,
+    /// Whether the member waits for its new cluster to restore a backup.
+    pub lacks_initial_database: bool,
     /// The member's response time.
     pub elapsed: Duration,
 }
@@ -74,6 +76,11 @@ impl Node {
     /// Whether this empty node has met a member with data, and so waits for that member's cluster.
     pub fn knows_of_survivor(&self) -> bool {
         self.inner().control.membership.bootstrap_objection().is_some()
+    }
+
+    /// Describes the nodes for which this node waits before it forms a cluster, if it does.
+    pub fn awaited_founders(&self) -> Option<String> {
+        self.inner().control.membership.candidates.shortfall().filter(|_| self.members().is_empty())
     }
 
     /// Every member, sorted by id, as this node knows them.
@@ -230,6 +237,7 @@ impl Inner {
                 version: own.version.clone(),
                 commit_index: own.commit_index,
                 free_bytes: own.free_bytes,
+                lacks_initial_database: own.lacks_initial_database,
                 elapsed: began.elapsed(),
             };
             return (Contact { member, leads, reached: Ok(reached), differing: None }, Some(own));
@@ -265,6 +273,7 @@ impl Inner {
                         version: metadata.version,
                         commit_index: metadata.commit_index,
                         free_bytes: metadata.free_bytes,
+                        lacks_initial_database: metadata.lacks_initial_database,
                         elapsed: began.elapsed(),
                     })
                 }

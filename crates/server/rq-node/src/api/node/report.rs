@@ -327,6 +327,7 @@ impl Inner {
             memory_bytes: Some(self.base.options.limits.memory_bytes),
             space,
             bootstraps: self.control.membership.candidates.is_candidate(),
+            lacks_initial_database: self.state.progress.lacks_initial_database(),
             recovered_from: self.serving.hosting.recovered_from(),
             refusal_codes: refusals
                 .iter()

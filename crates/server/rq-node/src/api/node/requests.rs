@@ -364,7 +364,7 @@ impl Node {
     /// future does not undo a write that is in progress.
     pub async fn run(&self, request: Request, route: &Route) -> Result<AcceptedRequest<'_>, Error> {
         let inner = self.open_inner()?;
-        inner.check_has_initial_database()?;
+        inner.state.progress.check_has_initial_database()?;
         if request.statements.iter().any(|statement| reads_pages(&statement.sql, request.kind)) {
             Box::pin(inner.permit_pages(route)).await?;
         }

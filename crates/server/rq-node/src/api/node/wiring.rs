@@ -124,7 +124,6 @@ impl LowerLayers {
             hosting: WriteHooks::new(base, state, replication),
             kind: KindCache::new(state.engine.readers.clone()),
             awaits_initial_database: AtomicBool::new(false),
-            fetches_initial_database: AtomicBool::new(false),
             shapes: Arc::new(Shapes::new(base.options.slow_statement)),
             base: Arc::clone(base),
             state: Arc::clone(state),

@@ -225,6 +225,7 @@ fn responses() -> Vec<Bytes> {
         disk_report: None,
         space: None,
         bootstraps: true,
+        lacks_initial_database: false,
         recovered_from: Vec::new(),
         refusals: [].into(),
         refusal_codes: [].into(),

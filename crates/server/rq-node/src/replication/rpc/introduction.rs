@@ -143,6 +143,9 @@ pub(crate) struct Metadata {
     /// The Raft IDs of the members at `membership_index`.
     #[prost(fixed64, repeated, tag = "28")]
     pub(crate) member_ids: Vec<u64>,
+    /// Whether the node waits for its new cluster to restore a backup.
+    #[prost(bool, tag = "29")]
+    pub(crate) lacks_initial_database: bool,
     /// The node's space, if it stores directories.
     #[prost(message, optional, tag = "35")]
     pub(crate) space: Option<SpaceReport>,

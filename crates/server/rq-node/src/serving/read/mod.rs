@@ -475,6 +475,7 @@ impl Reads {
         wait_timeout: Duration,
     ) -> Result<(), Error> {
         self.state.progress.check_open()?;
+        self.state.progress.check_has_initial_database()?;
         self.base.options.check_own_database()?;
         if !own && self.state.progress.is_outvoted() {
             return Err(Error::NotReady);

@@ -65,8 +65,6 @@ pub(crate) struct Writes {
     pub(crate) kind: KindCache,
     /// Whether the cluster still waits for its initial database to be installed.
     pub(crate) awaits_initial_database: AtomicBool,
-    /// Whether this node is still looking for that database, among its peers or in a store.
-    pub(crate) fetches_initial_database: AtomicBool,
 
     pub(crate) shapes: Arc<Shapes>,
 
