@@ -194,6 +194,7 @@ mod transaction_tools;
 mod migration_files;
 
 /// The free pages of the database.
+mod forming;
 mod free_pages;
 
 /// The statistics of the query planner.

@@ -7,7 +7,7 @@ use rq_node::Node;
 use rq_text::duration::GoDuration;
 use serde_json::{Value, json};
 
-use crate::config::{Config, Limits};
+use crate::config::{Config, Forming, Limits};
 
 /// Returns the `settings` that must agree among the voters, the flags of the `setup` that are in use, and the clusters that
 /// this node was `recovered_from`. The settings that affect SQL are compared through the log instead.
@@ -34,6 +34,7 @@ pub(super) fn describe(config: &Config, node: &Node) -> Value {
             "encrypt-to": !archive.recipients.is_empty(),
             "identity": !archive.identities.is_empty(),
             "restore-from": archive.restore.is_some(),
+            "forming": forming(&config.cluster.forming),
             "stay-compatible": config.compatible_with.map(|release| release.to_string()),
             "limits": migration_limits(&config.limits),
             "adaptive-limits": adaptive_limits(&config.limits),
@@ -41,6 +42,18 @@ pub(super) fn describe(config: &Config, node: &Node) -> Value {
         },
         "recovered_from": rq_node::recovery_bases(&config.data_directory, &node.cluster_id().unwrap_or_default()),
     })
+}
+
+/// The flags with which the node would form a cluster again; null if it discovers its peers.
+fn forming(forming: &Forming) -> Value {
+    match forming {
+        Forming::Alone => json!({ "join": [], "bootstrap-expect": 0 }),
+        Forming::Join { addresses, .. } => json!({ "join": addresses, "bootstrap-expect": 0 }),
+        Forming::Together { addresses, expect, .. } => {
+            json!({ "join": addresses, "bootstrap-expect": expect })
+        }
+        Forming::Discovered { .. } => Value::Null,
+    }
 }
 
 /// The values of the `-limit-*` flags that a migration can reach, which `rqctl rehearse` gives to its copy.

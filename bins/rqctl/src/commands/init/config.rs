@@ -2,6 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use rq_admin::commands::members::forming;
 use rq_terminal::failure::{Exit, Failure};
 use toml::{Table, Value};
 
@@ -137,10 +138,8 @@ pub(super) fn for_new(
     if all.len() > 1 {
         let members: Vec<_> = all.iter().map(|host| host.advertised()[1].clone()).collect();
         text.push_str(&format!(
-            "# The cluster forms once all its nodes are up, in any order.\n\
-             bootstrap-expect = {}\nbootstrap-expect-timeout = \"24h\"\njoin = {}\n\n",
-            all.len(),
-            Value::from(members)
+            "# The cluster forms once all its nodes are up, in any order.\n{}\n\n",
+            forming::settings(&members).join("\n")
         ));
     }
     text + &common(archive, encrypts)

@@ -16,7 +16,7 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use rq_admin::{Context, command_line, counted};
+use rq_admin::{Context, command_line, commands::members::forming, counted};
 use rq_blob::OpenError;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -86,7 +86,7 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
         );
     }
     let text = summary(args, directory, "a directory for each node", archive.as_deref());
-    print(context, args, &new_service(args), directory, text)
+    print(context, args, &new_service(args), directory, text, &[])
 }
 
 /// Writes a new cluster for Kubernetes.
@@ -286,7 +286,9 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
         args.name.clone_from(name);
         profiles.save()?;
     }
-    print(context, &args, &first.service(), directory, text)
+    let added = args.nodes.iter().map(|host| host.advertised()[1].clone());
+    let voters: Vec<_> = members.into_iter().chain(added).collect();
+    print(context, &args, &first.service(), directory, text, &voters)
 }
 
 /// Checks that no two nodes share an ID or an address. `taken` are the addresses of existing nodes.
@@ -393,13 +395,14 @@ fn bucket_keys(url: &str) -> Option<&'static str> {
     }
 }
 
-/// Prints `text`, followed by the next steps.
+/// Prints `text`, followed by the next steps. `voters` are the Raft addresses of all hosts after `--add`.
 fn print(
     context: &Context,
     args: &Init,
     service: &Service<'_>,
     directory: &Path,
     mut text: String,
+    voters: &[String],
 ) -> Result<(), Failure> {
     let Init { nodes, name, .. } = args;
     let quoted = |path: PathBuf| command_line(&[path.display().to_string()]);
@@ -431,7 +434,14 @@ fn print(
         }
     }
     text.push_str(&format!("2. Check the cluster:\n   rqctl doctor --profile {name}\n"));
-    if !args.add {
+    if args.add {
+        text.push_str(&format!(
+            "3. So that the cluster can form again after losing all disks, {}\n   \
+             Do that once the new nodes have joined, also in {}/, and omit hosts that were removed.\n",
+            forming::advice(voters),
+            directory.display()
+        ));
+    } else {
         text.push_str(&format!(
             "3. Schedule a nightly backup to {} on this machine:\n   (crontab -l; cat {}) | crontab -\n",
             quoted(directory.join("backups/")),

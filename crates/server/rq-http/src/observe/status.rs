@@ -131,6 +131,9 @@ fn full_status(service: &Service) -> shown::Status {
             let hold = json!({ "owner": hold.owner, "age": hold.age.as_secs_f64() });
             other.insert("write_hold".to_owned(), hold);
         }
+        if let Some(founders) = node.awaited_founders() {
+            other.insert("awaits_founders".to_owned(), founders.into());
+        }
         if node.awaits_initial_database() {
             other.insert("awaits_restore".to_owned(), true.into());
         }

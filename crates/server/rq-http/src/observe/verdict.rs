@@ -1,7 +1,7 @@
 //! The health verdict in `/status?members`.
 
 use rq_api::status::read;
-use rq_health::{Cluster, Impairment, Member, MemberStatus, Verdict};
+use rq_health::{Cluster, Impairment, Member, MemberStatus, Problem, Verdict};
 use serde_json::Value;
 
 use crate::handlers::nodes::{describe, error_codes};
@@ -19,7 +19,12 @@ pub(super) fn verdict(node_id: &str, contacts: Vec<rq_node::Contact>, document: 
     let mut cluster = Cluster { members: members.collect() };
     cluster.members.sort_by(|a, b| a.node.id.cmp(&b.node.id));
     let impairments = Impairment::list(&read(document["store"].clone()));
+    let waiting = document["awaits_founders"].as_str().map(|founders| {
+        let advice = "start the missing nodes. If hosts were replaced, give every voter -join with \
+            the present voters, and -bootstrap-expect with their number";
+        Problem::new(format!("node {node_id} is {founders}"), advice)
+    });
     Verdict::of_outsider(node_id, &impairments)
         .filter(|_| cluster.leader().is_none())
-        .unwrap_or_else(|| Verdict::of(&cluster, Vec::new()))
+        .unwrap_or_else(|| Verdict::of(&cluster, Vec::from_iter(waiting)))
 }

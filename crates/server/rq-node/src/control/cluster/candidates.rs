@@ -28,12 +28,43 @@ pub(super) struct BootstrapState {
     pub(super) accepted_founder: Option<(String, Instant)>,
     /// The cluster ID that this node proposes as the founder, once it has chosen one.
     pub(super) cluster: Option<String>,
+    /// The addresses that the last attempt has contacted.
+    addresses: Vec<String>,
 }
 
 impl Candidates {
     /// Makes this node a candidate for a cluster of `expect` nodes, including itself.
     pub(crate) fn expect(&self, expect: usize) {
         lock(&self.state).expect = expect;
+    }
+
+    /// Records the addresses at which this node looks for other candidates.
+    pub(super) fn set_addresses(&self, addresses: Vec<String>) {
+        lock(&self.state).addresses = addresses;
+    }
+
+    /// Names the nodes that are present and those that are missing, unless there are enough.
+    pub(crate) fn shortfall(&self) -> Option<String> {
+        let mut state = lock(&self.state);
+        state.remove_expired(Instant::now());
+        // This node registers itself with its first attempt.
+        if state.newcomers.is_empty() || state.newcomers.len() >= state.expect {
+            return None;
+        }
+
+        let mut missing = state.addresses.clone();
+        missing
+            .retain(|address| state.newcomers.values().all(|(node, _)| node.raft_addr != *address));
+        let present: Vec<_> = state.newcomers.keys().map(String::as_str).collect();
+        let mut text = format!(
+            "waiting for {} nodes with -bootstrap-expect to form a cluster; present: {}",
+            state.expect,
+            present.join(", ")
+        );
+        if !missing.is_empty() {
+            text.push_str(&format!("; not heard from: {}", missing.join(", ")));
+        }
+        Some(text)
     }
 
     /// Whether this node is configured to bootstrap.

@@ -525,12 +525,17 @@ impl Membership {
                 return Ok(());
             };
             self.candidates.expect(self.founders_needed(&addresses, expect).await);
+            self.candidates.set_addresses(addresses);
             if let Some(objection) = self.bootstrap_objection() {
                 self.base.log_limit.warn("cluster-bootstrap", &objection);
             } else if refused {
                 let reason =
                     "no cluster is created while a listed node is starting or rejects this one";
                 self.base.log_limit.log_info("cluster-bootstrap", reason);
+            } else if let Some(shortfall) =
+                self.candidates.shortfall().filter(|_| !self.is_member())
+            {
+                self.base.log_limit.log_info("cluster-bootstrap", &shortfall);
             } else if !self.base.options.replica
                 && let Err(error) = self.bootstrap_if_ready(credentials).await
             {

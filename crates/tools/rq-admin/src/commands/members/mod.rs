@@ -2,6 +2,7 @@
 
 mod add;
 mod drain;
+pub mod forming;
 pub mod leader;
 mod membership;
 pub mod node;

@@ -8,7 +8,7 @@ use rq_terminal::failure::{Exit, Failure};
 use serde_json::json;
 
 use super::{
-    leader,
+    forming, leader,
     membership::{danger_of_losing, last_copy_of_history, quorum_advice, reject_address, wait},
     rating::{Attempt, RatedCluster},
 };
@@ -91,10 +91,15 @@ pub(super) async fn remove(
         );
         return Err(Failure::new(Exit::OutcomeUnknown, message));
     }
-    let text = format!(
+    let mut text = format!(
         "node {name} was removed; stop it and disable its service, or -join may add it again. To add it back, \
          move its data directory aside and start it with -join"
     );
+    if let Some(advice) = forming::advice_after_removal(cluster, member) {
+        text.push_str(&format!(
+            "\nSo that the cluster can form again after losing all disks, {advice}"
+        ));
+    }
     context
         .done(
             &text,

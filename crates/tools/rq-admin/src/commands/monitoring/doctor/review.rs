@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::{
     cli::{Check, Severity},
     cluster::{Cluster, MemberStatus},
-    commands::monitoring::status::age,
+    commands::{members::forming, monitoring::status::age},
     counted,
 };
 
@@ -85,6 +85,7 @@ pub(super) fn review(cluster: &Cluster, max_age: Duration, now: Timestamp) -> Ve
     }));
     // Without any status, nothing more is known to be right.
     if !reports.0.is_empty() {
+        findings.extend(forming::review(cluster));
         findings.extend(authentication(&reports));
         findings.extend(encryption(&reports));
         findings.extend(certificates(&reports, now));

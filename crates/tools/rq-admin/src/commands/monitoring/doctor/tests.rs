@@ -41,7 +41,8 @@ fn review(voters: usize, changed: usize, changes: &[(&str, Value)]) -> Vec<Strin
         }
         let (api_url, version, elapsed) = (String::new(), String::new(), Duration::ZERO);
         let contact = Contact::Reached { api_url, version, is_leader: index == 0, elapsed };
-        let (id, address, warning) = ((index + 1).to_string(), String::new(), String::new());
+        let (id, address, warning) =
+            ((index + 1).to_string(), format!("db{index}:4002"), String::new());
         let node = Node { id, address, is_voter: true, contact, warning };
         Member {
             node,
@@ -146,4 +147,27 @@ fn backups_must_be_recent_and_verified() {
     }
     // The database has not changed since.
     assert_eq!(review(3, 3, &[no_archive(), backups(-40, Some(-40))]), [""; 0]);
+}
+
+#[test]
+fn the_settings_for_forming_must_describe_the_present_voters() {
+    let forming = |expect: usize, hosts: &[u8]| {
+        let join: Vec<_> = hosts.iter().map(|host| format!("db{host}:4002")).collect();
+        ("setup.forming", json!({ "join": join, "bootstrap-expect": expect }))
+    };
+    for current in [forming(3, &[0, 1, 2]), forming(3, &[1, 2])] {
+        assert_eq!(review(3, 1, &[current]), [""; 0]);
+    }
+    assert_only(&review(1, 1, &[forming(0, &[])]), "warning voters: a single voter");
+
+    for outdated in [
+        forming(3, &[0, 1, 9]),
+        forming(3, &[0, 1, 2, 9]),
+        forming(3, &[0, 1]),
+        forming(0, &[1, 2]),
+        forming(5, &[0, 1, 2]),
+    ] {
+        assert_eq!(review(3, 1, &[outdated.clone(), ("disco", json!({}))]), [""; 0]);
+        assert_only(&review(3, 1, &[outdated]), "note voters: join and bootstrap-expect");
+    }
 }
