@@ -345,3 +345,19 @@ fn an_undo_brings_back_a_partial_search_index_and_installs_no_broken_trigger() {
     let output = desk.ok("rqctl restore run before.db --table=-posts --confirm 1");
     desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
 }
+
+#[test]
+fn a_restore_is_undone_if_an_index_takes_its_columns_from_the_table() {
+    let (desk, node) = crate::backup_choice::start();
+    node.execute(
+        r#"["CREATE VIEW rows_of_t AS SELECT rowid, v FROM t",
+            "CREATE VIRTUAL TABLE search USING fts4(content='t')",
+            "CREATE VIRTUAL TABLE view_search USING fts4(content='rows_of_t')",
+            "CREATE TRIGGER added AFTER INSERT ON t BEGIN INSERT INTO search (docid, v) VALUES (new.rowid, new.v); END"]"#,
+    );
+    desk.ok("rqctl backup create old.db");
+    node.execute(r#"["INSERT INTO t VALUES ('late')"]"#);
+    let output = desk.ok("rqctl restore run old.db --table t --confirm 1");
+    desk.ok(&format!("{} --confirm 1", crate::desk::after(&output, "To undo: ")));
+    assert_eq!(node.value("SELECT v FROM search WHERE search MATCH 'late'"), "late");
+}

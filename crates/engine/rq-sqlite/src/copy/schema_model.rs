@@ -88,11 +88,22 @@ impl SchemaModel {
             .into_iter()
             .filter(|object| object.kind != ObjectKind::Trigger || is_instead_of(&object.sql))
             .collect();
-        // A virtual table creates its own shadow tables.
+        // A virtual table creates its own shadow tables, so it comes first.
         schema.sort_by_key(|object| (!object.sql.starts_with("CREATE VIRTUAL"), object.kind));
+        let mut postponed: Vec<&SchemaObject> = Vec::new();
         for object in schema {
+            if postponed.iter().any(|index| is_fts4_shadow(&object.name, &index.name)) {
+                continue;
+            }
             // If an object cannot be created, the checks of its dependents fail.
-            drop(model.execute(&object.sql));
+            if model.execute(&object.sql).is_err() && object.sql.starts_with("CREATE VIRTUAL") {
+                postponed.push(object);
+            }
+        }
+
+        // An FTS4 index without columns of its own reads them from its content table or view.
+        for index in postponed {
+            drop(model.execute(&index.sql));
         }
         Ok(model)
     }
@@ -198,6 +209,11 @@ impl SchemaModel {
     }
 }
 
+fn is_fts4_shadow(table: &str, index: &str) -> bool {
+    let suffix = table.strip_prefix(index);
+    suffix.is_some_and(|suffix| ["_segments", "_segdir", "_docsize", "_stat"].contains(&suffix))
+}
+
 fn is_instead_of(trigger: &str) -> bool {
     tokens(trigger).take_while(|token| !token.is_word("ON")).any(|token| token.is_word("INSTEAD"))
 }
@@ -235,6 +251,9 @@ mod tests {
             assert!(needed.len() < 10, "{} needs {needed:?}", object.name);
             let partial = SchemaModel::new(needed).unwrap();
             assert_eq!(partial.check(object), whole.check(object), "{}", object.name);
+            if ["search", "outer_view", "chained"].contains(&object.name.as_str()) {
+                assert_eq!(whole.check(object), [Ok(()), Ok(())], "{}", object.name);
+            }
         }
     }
 }

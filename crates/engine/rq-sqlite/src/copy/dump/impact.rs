@@ -100,8 +100,10 @@ fn model<'a>(
     SchemaModel::new(schema.needed_by(objects)).map_err(|error| AdoptError::Sqlite(error.message))
 }
 
-fn describe(SchemaObject { kind, name, .. }: &SchemaObject) -> String {
-    if *kind == ObjectKind::Table {
+fn describe(SchemaObject { kind, name, sql, .. }: &SchemaObject) -> String {
+    if sql.starts_with("CREATE VIRTUAL") {
+        format!("virtual table {name}")
+    } else if *kind == ObjectKind::Table {
         format!("a foreign key of {name}")
     } else {
         format!("{kind} {name}")
