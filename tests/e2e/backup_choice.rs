@@ -108,7 +108,7 @@ fn modification_times_come_last_and_get_a_warning() {
         0,
         "b/new.db was chosen over b/old.db by modification time",
     );
-    desk.ok("mv b/old.db b/app-20250313.db; cp b/new.db b/app-20250311.db");
+    desk.ok("mv b/old.db b/app-20250313.db; cp -p b/app-20250313.db b/app-20250311.db");
     desk.expect("rqctl backup verify b -q", 0, "b/app-20250313.db was chosen over b/new.db");
     let output =
         desk.expect("rm b/new.db; rqctl restore run b --confirm 1", 0, "using b/app-20250313.db");
@@ -191,7 +191,9 @@ fn a_later_dump_that_may_be_a_script_gets_a_warning() {
     let (desk, _node) = start();
     desk.ok("rqctl backup create - > b/app-20250101.db");
     desk.ok("rqctl backup create - --format sql > b/app-20260101.sql");
-    desk.expect("rqctl restore run b --to restored.db -q", 0, "the later b/app-20260101.sql");
+    desk.expect("rqctl restore run b --to restored.db -q", 0, "over b/app-20260101.sql");
+    desk.ok("touch -t 202001010000 b/app-20260101.sql");
+    desk.expect("rqctl backup verify b -q", 0, "the later b/app-20260101.sql");
 }
 
 #[test]
@@ -274,4 +276,64 @@ fn tier2_random_months_in_a_bucket() {
         directory: &server.object("b"),
     };
     search(&subject, &INCIDENTS[1..], Random::from_environment(1).1).unwrap();
+}
+
+#[test]
+fn files_that_were_modified_after_the_choice_get_a_warning() {
+    let (desk, _node) = start();
+    desk.ok("rqctl backup create b/older.db; rqctl backup create b/20200101000000_db");
+    desk.ok("touch -t 202001010000 b/20200101000000_db; rqctl backup pin b/older.db");
+    let output = desk.ok("rqctl backup verify b");
+    assert!(!output.contains("warning"), "manifests and side files: {output}");
+
+    desk.ok("for day in 1 2 3 4; do gzip < b/older.db > b/db.$day.gz; touch -t 2021010${day}0000 b/db.$day.gz; done");
+    let expected = "db.2.gz and 1 more, which were modified later";
+    for command in ["restore plan b", "backup verify b", "backup verify b --all", "backup drill b"]
+    {
+        desk.expect(&format!("rqctl {command} -q"), 0, expected);
+    }
+    desk.ok("rqctl restore run b/db.4.gz --to named.db; rqctl backup prune b --keep-last 1 --yes; ls b/db.1.gz");
+
+    let location = serde_json::json!({ "dir": desk.path("b"), "name": "db" });
+    let source = serde_json::json!({ "type": "file", "timestamp": true, "sub": location });
+    let restored = Node::builder().flags([format!("-auto-restore={source}")]).start();
+    assert!(restored.log().contains(expected), "{}", restored.log());
+}
+
+#[test]
+fn a_date_that_was_guessed_wrong_gets_a_warning() {
+    let (desk, _node) = start();
+    for (name, month) in [("14Jan2024031502", "01"), ("14Nov2024031501", "11")] {
+        desk.ok(&format!(
+            "rqctl backup create - > b/{name}.db; touch -t 2024{month}140315 b/{name}.db"
+        ));
+    }
+    desk.expect(
+        "rqctl restore plan b -q",
+        0,
+        "over b/14Nov2024031501.db, which was modified later",
+    );
+}
+
+#[test]
+fn a_wal_that_is_not_applied_gets_a_warning() {
+    let desk = Desk::new();
+    desk.ok("mkdir b; sqlite3 app.db 'PRAGMA journal_mode = WAL' 'CREATE TABLE t (v)' \
+        'PRAGMA wal_checkpoint(TRUNCATE)' 'INSERT INTO t VALUES (7)' '.shell cp app.db app.db-wal b/'");
+    desk.ok("gzip b/*");
+    for command in ["restore run b --to alone.db", "backup verify b/app.db.gz"] {
+        desk.expect(
+            &format!("rqctl {command} -q"),
+            0,
+            "app.db-wal.gz looks like the write-ahead log",
+        );
+    }
+    let location = serde_json::json!({ "dir": desk.path("b"), "name": "app.db.gz" });
+    let source = serde_json::json!({ "type": "file", "sub": location });
+    let restored = Node::builder().flags([format!("-auto-restore={source}")]).start();
+    assert!(restored.log().contains("looks like the write-ahead log"), "{}", restored.log());
+
+    let output = desk.ok("gunzip b/*; rqctl restore run b/app.db --to whole.db");
+    assert!(!output.contains("warning"), "{output}");
+    assert_eq!(desk.ok("sqlite3 whole.db 'SELECT v FROM t'"), "7");
 }

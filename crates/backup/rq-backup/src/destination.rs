@@ -23,12 +23,13 @@ use crate::{
     content::Chunks,
     error::{ConfigError, Error},
     name,
+    neighbors::DirectoryEntry,
     order::{BackupFacts, BackupStamp, MANIFEST_SUFFIX, order},
     stop::{Stop, unless_stopped},
 };
 
 /// The file that describes the last backup in a directory.
-const METADATA_FILE: &str = "METADATA.json";
+pub(crate) const METADATA_FILE: &str = "METADATA.json";
 /// The metadata key for the cluster ID. Azure allows only letters and digits.
 const CLUSTER_KEY: &str = "rqcluster";
 /// The smallest part that object stores accept. A few parts are in memory at once.
@@ -258,8 +259,23 @@ impl Destination {
     /// The names of all blobs in the directory or prefix of the backups.
     pub(crate) async fn names(&self) -> Result<Vec<String>, Error> {
         let (prefix, _) = name::split(&self.name);
-        let blobs = self.store.child(prefix).map_err(rq_blob::Error::from)?.list().await?;
-        Ok(blobs.into_iter().map(|blob| format!("{prefix}{}", blob.name)).collect())
+        Ok(self.entries().await?.iter().map(|file| format!("{prefix}{}", file.name)).collect())
+    }
+
+    /// The files in the directory or prefix of the backups, named without that prefix.
+    pub(crate) async fn entries(&self) -> Result<Vec<DirectoryEntry>, Error> {
+        let directory =
+            self.store.child(name::split(&self.name).0).map_err(rq_blob::Error::from)?;
+        Ok(directory.list().await?.into_iter().map(DirectoryEntry::from).collect())
+    }
+
+    /// When a backup was taken, if it has an intact manifest.
+    pub(crate) async fn manifest_time(&self, name: &str) -> Result<Option<Timestamp>, Error> {
+        let Some(file) = self.blob(&format!("{name}{MANIFEST_SUFFIX}"))?.get().await? else {
+            return Ok(None);
+        };
+        let manifest: ManifestFacts = serde_json::from_slice(&file.content).unwrap_or_default();
+        Ok(manifest.time.parse().ok())
     }
 
     /// Finds a replica of Litestream 0.3 under the configured name, or directly next to that name.

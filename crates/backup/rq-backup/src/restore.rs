@@ -22,7 +22,7 @@ use crate::{
     SQLITE_MAGIC, SourceError, SourceFile,
     config::{RestoreConfig, STALL_TIMEOUT},
     error::Error,
-    is_sql_dump,
+    is_sql_dump, neighbors,
 };
 
 /// How often the progress of a download is checked.
@@ -58,7 +58,10 @@ pub async fn download(config: &RestoreConfig, path: &Path) -> Result<Downloaded,
     {
         return Err(Error::UnknownFormat(replica));
     }
-    let bytes = fetched?;
+    let (name, bytes) = fetched?;
+    // Credentials that may read one object, but not list, are enough for a restore.
+    drop(tokio::time::timeout(STALL_TIMEOUT, neighbors::log_warnings(&config.store, &name)).await);
+
     let identities = config.identities.clone();
     let decompressing =
         tokio::task::spawn_blocking(move || decode(downloaded, uncompressed, &identities));
@@ -92,10 +95,16 @@ async fn expiry(timeout: Option<Duration>, file: &File) -> Error {
     Error::Stalled(STALL_TIMEOUT)
 }
 
-async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<u64, Error> {
+/// Chooses the backup and downloads it. Returns its name and its size.
+async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<(String, u64), Error> {
     let store = &config.store;
     let newest = if config.timestamp { store.newest().await? } else { None };
-    let blob = store.blob(newest.as_deref().unwrap_or(store.path()))?;
+    let name = newest.unwrap_or_else(|| store.path().to_owned());
+    let bytes = fetch_blob(&store.blob(&name)?, file).await?;
+    Ok((name, bytes))
+}
+
+async fn fetch_blob(blob: &rq_blob::Blob, file: &NamedTempFile) -> Result<u64, Error> {
     tracing::info!("auto-restore: downloading {blob}");
     let mut out = file.reopen().map_err(Error::file(file.path()))?;
     if let Some(path) = blob.local_path() {

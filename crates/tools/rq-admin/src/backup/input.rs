@@ -110,6 +110,9 @@ impl BackupInput {
         let time = backup.as_ref().map(BackupFile::time);
         let position = backup.as_ref().and_then(BackupFile::position);
         let input = Self::examine(path, downloaded, &identities)?;
+        if backup.is_some() && input.is_without_wal() {
+            catalog::warn_about_ignored_wal(path).await;
+        }
         Ok(Self {
             time,
             position,
@@ -195,6 +198,11 @@ impl BackupInput {
             position: None,
             recovered,
         })
+    }
+
+    /// Whether the input is a SQLite file to which no WAL was applied.
+    pub(super) fn is_without_wal(&self) -> bool {
+        self.kind == Kind::Sqlite && self.recovered.is_none()
     }
 
     /// Its name, time, age and size, for a confirmation prompt.

@@ -21,7 +21,7 @@ use rq_terminal::{
 use crate::{
     Context,
     backup::{
-        catalog::BackupFile,
+        catalog::{self, BackupFile},
         cloud,
         input::{BackupInput, Coverage},
         inspector::{Digest, Kind},
@@ -84,7 +84,11 @@ pub(crate) async fn examine(
         checking.await.unwrap_or_else(|panic| Err(Failure::new(Exit::Failed, panic.to_string())))
     };
     match unless_stopped(work, "the backup was not read completely").await {
-        Ok((database, BackupInput { kind, coverage, .. }, checksum)) => {
+        Ok((database, input, checksum)) => {
+            if input.is_without_wal() {
+                catalog::warn_about_ignored_wal(Path::new(&copy.path)).await;
+            }
+            let BackupInput { kind, coverage, .. } = input;
             let coverage = coverage.with_manifest_of(Some(copy));
             Ok(VerifiedBackup { database, kind, coverage, checksum, _scratch: scratch })
         }

@@ -14,9 +14,6 @@ pub(super) const ZONE_OFFSET_MAX: SignedDuration = SignedDuration::from_hours(14
 /// The numbers that count as the output of `date +%s`: the years 2017 to 2049.
 const UNIX_TIMES: std::ops::Range<i64> = 1_500_000_000..2_500_000_000;
 
-const MONTHS: &str =
-    "january february march april may june july august september october november december";
-
 /// Where the time of a backup comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimeSource {
@@ -37,12 +34,14 @@ pub(super) fn estimate(name: &str, modified: Timestamp, now: Timestamp) -> (Time
     }
     // The digits of a cluster ID are no date.
     let name = rq_backup::split_preserved_name(name).map_or(name, |(name, _)| name);
-    let mut splits = name.char_indices().map(|(start, _)| name.split_at(start));
-    let found = splits.find_map(|(before, text)| {
-        if before.ends_with(is_digit) {
-            return None;
-        }
-        unix_time(text).or_else(|| civil_time(text).filter(|_| !ends_other_date(before, text)))
+    let starts = || name.char_indices().map(|(start, _)| name.split_at(start));
+    // Other numbers, as in the name of a host, can look like a date too.
+    let iso = starts()
+        .filter(|(_, text)| starts_with_iso_date(text))
+        .find_map(|(_, text)| civil_time(text));
+    let found = iso.or_else(|| {
+        let mut numbers = starts().filter(|(before, _)| !before.ends_with(is_digit));
+        numbers.find_map(|(_, text)| unix_time(text).or_else(|| civil_time(text)))
     });
     match found {
         None => (modified, TimeSource::Modification),
@@ -64,50 +63,11 @@ fn is_digit(character: char) -> bool {
     character.is_ascii_digit()
 }
 
-/// Whether the year at the start of `text` ends a date such as `14-11-2024` or `Nov-14-2024`. A
-/// time of day often follows such a year, and must not be read as a month and a day.
-fn ends_other_date(before: &str, text: &str) -> bool {
-    if text.chars().nth(4).is_some_and(is_digit) {
-        // The year begins a longer number, as in `shard-1-2-20240315`.
-        return false;
-    }
-    let fields = fields_of(before);
-    let [.., first, second] = fields.as_slice() else { return false };
-    if is_month_name(first) || is_month_name(second) {
-        return is_day(first) || is_day(second);
-    }
-    // In `shard-1-2_2024-03-15`, the separators show that the numbers and the year are unrelated.
-    let separator = before.chars().next_back().unwrap_or_default();
-    let is_one_date = before.ends_with(&format!("{first}{separator}{second}{separator}"));
-    is_one_date && (is_day(first) && is_month(second) || is_month(first) && is_day(second))
-}
-
-/// Splits a text into its runs of digits and its runs of letters.
-fn fields_of(text: &str) -> Vec<&str> {
-    let mut fields = Vec::new();
-    let mut rest = text.trim_start_matches(|character: char| !character.is_ascii_alphanumeric());
-    while let Some(first) = rest.chars().next() {
-        let differs =
-            |other: char| !other.is_ascii_alphanumeric() || is_digit(other) != is_digit(first);
-        let (field, after) = rest.split_at(rest.find(differs).unwrap_or(rest.len()));
-        fields.push(field);
-        rest = after.trim_start_matches(|character: char| !character.is_ascii_alphanumeric());
-    }
-    fields
-}
-
-fn is_day(field: &str) -> bool {
-    field.len() <= 2 && field.parse().is_ok_and(|day: u8| (1..=31).contains(&day))
-}
-
-fn is_month(field: &str) -> bool {
-    field.len() <= 2 && field.parse().is_ok_and(|month: u8| (1..=12).contains(&month))
-}
-
-/// Whether a field is the English name of a month, or its abbreviation.
-fn is_month_name(field: &str) -> bool {
-    let field = field.to_ascii_lowercase();
-    field.len() >= 3 && MONTHS.split(' ').any(|month| month.starts_with(&field))
+/// Whether a text begins with `YYYY-MM-DD`, and no further digit.
+fn starts_with_iso_date(text: &str) -> bool {
+    let shape = text.chars().map(|character| if is_digit(character) { '0' } else { character });
+    let shape: String = shape.take("YYYY-MM-DD".len() + 1).collect();
+    shape.strip_prefix("0000-00-00").is_some_and(|next| next != "0")
 }
 
 fn unix_time(text: &str) -> Option<(Timestamp, TimeSource)> {
@@ -119,19 +79,28 @@ fn unix_time(text: &str) -> Option<(Timestamp, TimeSource)> {
     Some((Timestamp::from_second(seconds).ok()?, TimeSource::Recorded))
 }
 
-/// Parses `YYYYMMDD[HH[MM[SS]]]` at the start of a text. A separator may precede each field.
+/// Parses `YYYYMMDD[HH[MM[SS]]]` at the start of a text. A separator may precede each field, and
+/// those of the month and the day must agree: in `14-11-2024_0315`, a time follows the year.
 fn civil_time(text: &str) -> Option<(Timestamp, TimeSource)> {
     let (year, mut rest) = text.split_at_checked(4).filter(|(year, _)| year.starts_with("20"))?;
     let mut field = || {
-        let field = rest.strip_prefix(['-', '_', '.', ':', ' ', 'T']).unwrap_or(rest);
+        let separator = rest.chars().next().filter(|first| "-_.: T".contains(*first));
+        let field = if separator.is_some() { &rest[1..] } else { rest };
         let (digits, after) =
             field.split_at_checked(2).filter(|(digits, _)| digits.chars().all(is_digit))?;
         rest = after;
-        digits.parse::<i8>().ok()
+        Some((separator, digits.parse::<i8>().ok()?))
     };
-    let date = Date::new(year.parse().ok()?, field()?, field()?).ok()?;
-    let time = field()
-        .and_then(|hour| Time::new(hour, field().unwrap_or(0), field().unwrap_or(0), 0).ok());
+    let (before_month, month) = field()?;
+    let (before_day, day) = field()?;
+    if before_month != before_day {
+        return None;
+    }
+    let date = Date::new(year.parse().ok()?, month, day).ok()?;
+
+    let mut number = || field().map(|(_, number)| number);
+    let time = number()
+        .and_then(|hour| Time::new(hour, number().unwrap_or(0), number().unwrap_or(0), 0).ok());
     let source = if time.is_some() { TimeSource::UnknownZone } else { TimeSource::Day };
     Some((Offset::UTC.to_timestamp(date.to_datetime(time.unwrap_or_default())).ok()?, source))
 }
@@ -156,8 +125,13 @@ mod tests {
             ("tenant-120260311.db", "15T12:00", Modification),
             ("db.of-a20260311f", "15T12:00", Modification),
             ("db-14-01-2026_031502.db", "15T12:00", Modification),
-            ("db_01_14_2026_03_11_02.db", "15T12:00", Modification),
-            ("db4.1.2026-03-11.db", "15T12:00", Modification),
+            ("ip-10-0-1-5-2026-03-11.db", "11T00:00", Day),
+            ("db4.1.2026-03-11.db", "11T00:00", Day),
+            ("web12026-03-11.db", "11T00:00", Day),
+            ("may-1-2026-03-11.db", "11T00:00", Day),
+            ("host-20010203-2026-03-11.db", "11T00:00", Day),
+            ("i-1573187200-2026-03-11.db", "11T00:00", Day),
+            ("rack-2001-05-2026-03-11.db", "11T00:00", Day),
             ("db-14Jan2026-0311.db", "15T12:00", Modification),
             ("db January 14, 2026 03.11.db", "15T12:00", Modification),
             ("db-20-01-2026_031502.db", "15T12:00", Modification),

@@ -71,19 +71,9 @@ pub(crate) fn doubts(chosen: &BackupFile, backups: &[BackupFile]) -> Vec<String>
         chosen.time_source() == TimeSource::Modification
             || (lacks_time_of_day && is_same_day(chosen.time(), other.time()))
     };
-    let is_modified_later = |other: &&BackupFile| {
-        other.time_source() == TimeSource::Modification
-            && other.time() > chosen.time()
-            && !other.is_preserved()
-    };
     if let Some(other) = others.clone().find(|other| is_decided_by_modification(other)) {
         warnings.push(format!(
             "{} was chosen over {} by modification time, which copying changes; to use another backup, name its file",
-            chosen.path, other.path
-        ));
-    } else if let Some(other) = others.clone().find(is_modified_later) {
-        warnings.push(format!(
-            "{} was chosen over {}, which was modified later but has no usable manifest and no date in its name; to use that file, name it",
             chosen.path, other.path
         ));
     }

@@ -4,7 +4,7 @@ use std::{collections::HashSet, path::Path};
 
 use futures_util::{StreamExt as _, stream};
 use jiff::Timestamp;
-use rq_backup::{BackupPlace, PIN_SUFFIX};
+use rq_backup::{BackupPlace, DirectoryEntry, PIN_SUFFIX};
 use rq_blob::codec::plain_name;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -142,11 +142,13 @@ pub(crate) struct Inventory {
     pub(crate) backups: Vec<BackupFile>,
     /// A message for each manifest whose backup is missing.
     pub(crate) missing: Vec<String>,
+    /// All files, whatever their names.
+    pub(super) files: Vec<DirectoryEntry>,
 }
 
 impl Inventory {
     /// Warns about backups that are missing or dated in the future, and returns the backups.
-    pub(crate) fn with_warnings(self) -> Vec<BackupFile> {
+    pub(crate) fn with_warnings(&self) -> Vec<BackupFile> {
         self.missing.iter().for_each(|message| warn(message));
         for backup in self.backups.iter().filter(|backup| backup.is_in_future()) {
             warn(&format!(
@@ -154,7 +156,7 @@ impl Inventory {
                 backup.path
             ));
         }
-        self.backups
+        self.backups.clone()
     }
 }
 
@@ -234,7 +236,7 @@ pub(crate) async fn inventory(folder: &Directory) -> Result<Inventory, Failure> 
         .map(|file| format!("{file} is missing, but its manifest exists; if you deleted the backup, delete its {SUFFIX} too"))
         .collect();
     missing.sort();
-    Ok(Inventory { backups: copies, missing })
+    Ok(Inventory { backups: copies, missing, files: entries })
 }
 
 /// Whether a file without a manifest counts as a backup. Automatic backups may have any name after their timestamp.

@@ -11,6 +11,7 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
+use rq_backup::DirectoryEntry;
 use rq_blob::{AtomicFile, Blob, BlobStore, Error, UnknownData, timeout::bounded};
 use rq_terminal::failure::{Exit, Failure};
 
@@ -150,13 +151,6 @@ pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Fail
 /// A local directory or a prefix in a bucket.
 pub(crate) struct Directory(BlobStore);
 
-/// A file in a directory listing.
-pub(crate) struct Entry {
-    pub(crate) name: String,
-    pub(crate) bytes: u64,
-    pub(crate) modified: Timestamp,
-}
-
 /// Whether a path or URL names a directory: it ends with `/`, or is an existing local directory.
 pub(crate) fn is_directory(path: &Path) -> bool {
     cloud::bare(&path.to_string_lossy()).ends_with('/') || store_timeout::is_dir(path)
@@ -175,14 +169,9 @@ impl Directory {
     ///
     /// # Errors
     /// The directory cannot be read.
-    pub(crate) async fn entries(&self) -> Result<Vec<Entry>, Failure> {
+    pub(crate) async fn entries(&self) -> Result<Vec<DirectoryEntry>, Failure> {
         let blobs = self.0.list().await.map_err(|error| read_failure(&self.0, &error))?;
-        let entries = blobs.into_iter().map(|blob| Entry {
-            name: blob.name,
-            bytes: blob.bytes,
-            modified: timestamp(blob.modified),
-        });
-        Ok(entries.collect())
+        Ok(blobs.into_iter().map(DirectoryEntry::from).collect())
     }
 
     /// Finds a file that may hold data, in a directory without backups.

@@ -11,6 +11,7 @@ mod links;
 mod listing;
 mod location;
 mod manifest;
+mod neighbors;
 mod newest;
 mod preservation;
 mod time;
@@ -40,6 +41,7 @@ pub(crate) use self::{
     listing::{SUFFIX, inventory, list, list_beside},
     location::{Directory, File, is_directory, replace, unreadable},
     manifest::{Compression, Exclusions, Manifest},
+    neighbors::{warn_about_files_after_point, warn_about_ignored_wal, warn_about_later_files},
     newest::{admit, hidden_by},
     preservation::preserve_replaced,
     time::{age, name_by_time, time_in_name, whole_seconds},
@@ -197,7 +199,7 @@ async fn resolve_among(path: &Path, at: Option<At>, warns: bool) -> Result<PathB
 /// Chooses the most advanced backup of a directory, among those taken up to `at`.
 async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result<PathBuf, Failure> {
     let inventory = inventory(&Directory::of(path)?).await?;
-    let mut copies = if warns { inventory.with_warnings() } else { inventory.backups };
+    let mut copies = if warns { inventory.with_warnings() } else { inventory.backups.clone() };
     let mut scripts = Vec::new();
     if !copies.iter().all(BackupFile::may_be_script) {
         (scripts, copies) = copies.into_iter().partition(BackupFile::may_be_script);
@@ -228,6 +230,8 @@ async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result
     if let Some(newest) = newest {
         newest::check_newest(path, newest, &copies)?;
         if warns {
+            let later = warn_about_later_files(path, &inventory, newest, at).await;
+            scripts.retain(|script| !later.contains(&script.path));
             let about_script = doubts::later_script_warning(newest, &scripts);
             for warning in doubts(newest, &copies).into_iter().chain(about_script) {
                 warn(&warning);

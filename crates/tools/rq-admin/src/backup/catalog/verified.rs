@@ -15,7 +15,7 @@ use super::{
 };
 
 /// Appended to a backup's name to name this file.
-pub(super) const SUFFIX: &str = ".verified";
+pub(super) const SUFFIX: &str = rq_backup::VERIFIED_SUFFIX;
 
 const DAMAGED: &str = " damaged";
 const DRILL_FAILED: &str = " drill-failed";

@@ -106,6 +106,14 @@ pub(crate) async fn choose(
             format!("{url}: {objection}. Choose one with --at"),
         ));
     }
+    match at.unwrap_or_default() {
+        At::Latest => catalog::warn_about_files_after_point(source, plan.point.time, None).await,
+        At::Time(at) => {
+            catalog::warn_about_files_after_point(source, plan.point.time, Some(at)).await
+        }
+        // The user has named the restore point.
+        At::Index(_) | At::Txid(_) => {}
+    }
     plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
     let falls_short = shortfall.inspect(|warning| rq_terminal::terminal::warn(warning)).is_some();
     Ok(Some(ChosenPoint { url: url.to_owned(), catalog, plan, falls_short }))

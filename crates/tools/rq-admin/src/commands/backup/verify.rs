@@ -53,6 +53,7 @@ pub(super) async fn several(
         missing.into_iter().map(|message| Failure::new(Exit::Invalid, message)).collect();
     let mut backups = inventory.with_warnings();
     if let Some(newest) = backups.iter().rfind(|backup| backup.has_data()).or(backups.last()) {
+        catalog::warn_about_later_files(path, &inventory, newest, None).await;
         failures.extend(BackupAge::of(newest).check(&newest.path, age_limit).err());
     }
     if let Some(count) = count {

@@ -1,0 +1,109 @@
+//! Warns about the files that the choice of a backup, or its reading, passes over.
+
+use std::{cmp::Reverse, path::Path};
+
+use jiff::Timestamp;
+use rq_backup::{DirectoryEntry, ignored_wal_warning, later_files_warning};
+use rq_terminal::terminal::warn;
+
+use super::{
+    entry::BackupFile,
+    listing::Inventory,
+    location::{Directory, File},
+};
+use crate::backup::cloud;
+
+const REMEDY: &str = "name that file instead of the directory";
+
+/// Warns about the files in `directory` that were modified after the backup `chosen`, and not after
+/// `at`. Returns their paths.
+pub(crate) async fn warn_about_later_files(
+    directory: &Path,
+    inventory: &Inventory,
+    chosen: &BackupFile,
+    at: Option<Timestamp>,
+) -> Vec<String> {
+    // The backup may be the target of a link, in another directory.
+    let Ok((_, modified)) = async { File::of(Path::new(&chosen.path))?.stat().await }.await else {
+        return Vec::new();
+    };
+    let is_later = |file: &DirectoryEntry| {
+        let listed = inventory.backups.iter().find(|it| cloud::file_name(&it.path) == file.name);
+        match listed {
+            Some(backup) if is_proven_older(backup, chosen, modified) => false,
+            // This file ranks last only for its lack of a date, and `chosen` may be a fresh copy.
+            Some(backup) if backup.is_undated() && !backup.is_preserved() => {
+                file.modified > modified.min(chosen.time())
+            }
+            _ => file.modified > modified,
+        }
+    };
+    let name = cloud::file_name(&chosen.path);
+    let files =
+        inventory.files.iter().filter(|file| file.is_alternative_to(name) && is_later(file));
+    warn_about(directory, &chosen.path, files.collect(), at)
+}
+
+/// Like [`warn_about_later_files`], for a restore point of the archive in `directory`.
+pub(crate) async fn warn_about_files_after_point(
+    directory: &Path,
+    time: Timestamp,
+    at: Option<Timestamp>,
+) {
+    // Listing is optional here, because the archive has been read.
+    let Ok(inventory) = async { super::inventory(&Directory::of(directory)?).await }.await else {
+        return;
+    };
+    let is_proven_older = |file: &DirectoryEntry| {
+        inventory.backups.iter().any(|backup| {
+            cloud::file_name(&backup.path) == file.name
+                && backup.manifest.as_ref().is_ok_and(|manifest| manifest.time <= time)
+        })
+    };
+    let later = inventory.files.iter().filter(|file| file.modified > time);
+    let files = later.filter(|file| file.is_alternative_to("") && !is_proven_older(file));
+    warn_about(directory, "the archive", files.collect(), at);
+}
+
+fn warn_about(
+    directory: &Path,
+    chosen: &str,
+    mut files: Vec<&DirectoryEntry>,
+    at: Option<Timestamp>,
+) -> Vec<String> {
+    files.retain(|file| at.is_none_or(|at| file.modified <= at));
+    files.sort_by_key(|file| (Reverse(file.modified), &file.name));
+    let path = |file: &&DirectoryEntry| cloud::join(directory, &file.name).display().to_string();
+    let paths: Vec<_> = files.iter().map(path).collect();
+    if let Some(warning) = later_files_warning(chosen, &paths, REMEDY) {
+        warn(&warning);
+    }
+    paths
+}
+
+/// Whether the manifest of `other` shows that it has nothing newer than `chosen`, which was last
+/// modified at `modified`.
+fn is_proven_older(other: &BackupFile, chosen: &BackupFile, modified: Timestamp) -> bool {
+    let Ok(manifest) = &other.manifest else { return false };
+    if chosen.manifest.is_err() {
+        // The date in the name of `chosen` is a guess, and may be too late.
+        return manifest.time <= modified.min(chosen.time());
+    }
+    let positions = other.position().zip(chosen.position());
+    other.place.sequence < chosen.place.sequence
+        || positions
+            .is_some_and(|(other, own)| other.cluster == own.cluster && other.index <= own.index)
+}
+
+/// Warns if a file beside the SQLite file at `path` looks like its WAL. The caller has applied none.
+pub(crate) async fn warn_about_ignored_wal(path: &Path) {
+    let location = path.display().to_string();
+    let directory = cloud::parent(&location);
+    // Permission to read one file is enough for a restore.
+    let Ok(files) = async { Directory::of(Path::new(&directory))?.entries().await }.await else {
+        return;
+    };
+    if let Some(wal) = files.iter().find(|file| file.may_be_wal_of(cloud::file_name(&location))) {
+        warn(&ignored_wal_warning(&location, &wal.name));
+    }
+}
