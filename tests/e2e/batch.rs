@@ -286,3 +286,23 @@ fn a_rehearsal_suggests_batches_and_a_held_lock() {
         desk.run(&rehearse_tool("CREATE INDEX i ON t (length(hex(zeroblob(4000 + n))))"));
     assert!(after(&output, "Warning: ").contains("add /lock/hold/"), "{output}");
 }
+
+#[test]
+fn a_file_is_read_as_load_reads_it() {
+    let (desk, node) = crate::backup_choice::start();
+    let script = "DELETE FROM t -- only the old rows\rWHERE v = 'old';\r";
+    let utf16 = "\u{feff}".encode_utf16().chain(script.encode_utf16()).flat_map(u16::to_le_bytes);
+    std::fs::write(desk.path("returns.sql"), script).unwrap();
+    std::fs::write(desk.path("utf16.sql"), utf16.collect::<Vec<_>>()).unwrap();
+    desk.ok("gzip -k returns.sql");
+    for source in ["returns.sql", "utf16.sql", "returns.sql.gz", "- < returns.sql"] {
+        node.execute(r#"["INSERT INTO t VALUES ('old')"]"#);
+        desk.ok(&format!("rqctl batch --yes --file {source}"));
+        assert_eq!(node.value("SELECT group_concat(v) FROM t"), "early", "{source}");
+    }
+
+    // The checks of a drill are a script too.
+    std::fs::write(desk.path("checks.sql"), "SELECT 1; -- passes\rSELECT 0;\r").unwrap();
+    desk.ok("rqctl backup create b");
+    desk.expect("rqctl backup drill b --check checks.sql", 9, "1 of 2 checks failed");
+}

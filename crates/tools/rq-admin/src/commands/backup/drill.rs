@@ -1,6 +1,6 @@
 //! `backup drill`: restores a backup into a temporary node, and checks its contents.
 
-use std::{fs, path::Path};
+use std::{fs::File, io::Read as _, path::Path};
 
 use rq_api::{
     error::Code,
@@ -8,6 +8,7 @@ use rq_api::{
     results::{Cell, StatementResult},
 };
 use rq_client::{Client, Statement, Upload};
+use rq_rows::script::Script;
 use rq_sql::split::statements;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -122,7 +123,10 @@ fn warn_if_empty(name: &str, source: &BackupInput) {
 /// Reads the statements of a file.
 fn read_checks(path: &Path) -> Result<Vec<Check>, Failure> {
     let refused = |exit, reason: &str| Failure::new(exit, format!("{}: {reason}", path.display()));
-    let bytes = fs::read(path).map_err(|error| refused(Exit::NotFound, &error.to_string()))?;
+    let script = File::open(path).and_then(Script::open);
+    let mut script = script.map_err(|error| refused(Exit::NotFound, &error.to_string()))?;
+    let mut bytes = Vec::new();
+    script.read_to_end(&mut bytes).map_err(|error| refused(Exit::Usage, &error.to_string()))?;
     let text = rq_text::decode(&bytes).map_err(|error| refused(Exit::Usage, &error.to_string()))?;
     let checks: Vec<_> = statements(text)
         .filter(|span| !span.is_empty)

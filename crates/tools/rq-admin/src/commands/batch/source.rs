@@ -1,17 +1,15 @@
 //! Reads the statement of a job from the command line, a file or standard input.
 
-use std::{
-    fs::File,
-    io::{self, Read},
-    path::Path,
-};
+use std::{io::Read as _, path::Path};
 
-use rq_terminal::{
-    failure::{Exit, Failure},
-    terminal::StandardInput,
-};
+use rq_terminal::failure::{Exit, Failure};
 
-use crate::{Context, cli::Batch};
+use crate::{
+    Context,
+    backup::{input::BackupInput, inspector::Kind},
+    cli::Batch,
+    commands::restore::up_section::without_down_sections,
+};
 
 /// Every batch carries the statement, so a longer one is of no use.
 const STATEMENT_BYTES_MAX: u64 = 16 << 20;
@@ -20,9 +18,7 @@ const STATEMENT_BYTES_MAX: u64 = 16 << 20;
 pub(super) fn statement(context: &Context, args: &Batch) -> Result<String, Failure> {
     let text =
         match (args.file.as_deref().filter(|path| *path != Path::new("-")), args.sql.as_deref()) {
-            (Some(path), _) => {
-                File::open(path).and_then(read).map_err(|error| unreadable(path, &error))?
-            }
+            (Some(path), _) => read(context, path)?,
             (None, Some(name)) if Path::new(name).is_file() => {
                 let flag = rq_text::command_line(&["--file", name]);
                 return Err(Failure::new(
@@ -36,8 +32,7 @@ pub(super) fn statement(context: &Context, args: &Batch) -> Result<String, Failu
                     "the shell reads standard input itself; give the statement, or a file";
                 return Err(Failure::new(Exit::Usage, message));
             }
-            (None, _) => read(StandardInput::open())
-                .map_err(|error| unreadable(Path::new("standard input"), &error))?,
+            (None, _) => read(context, Path::new("-"))?,
         };
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
@@ -52,19 +47,23 @@ pub(super) fn file(args: &Batch) -> Option<&Path> {
     args.file.as_deref().filter(is_lasting)
 }
 
-fn read(source: impl Read) -> io::Result<String> {
+/// Reads a file, or standard input for `-`, as `load` reads a script.
+fn read(context: &Context, path: &Path) -> Result<String, Failure> {
+    let input = BackupInput::examine(path, None, &context.identities()?)?;
+    let name = input.name.clone();
+    let invalid = |reason: &str| Failure::new(Exit::Invalid, format!("{name}: {reason}"));
+    if input.kind != Kind::Sql {
+        return Err(invalid("this is a SQLite file; name a file with one statement"));
+    }
+
     let mut bytes = Vec::new();
-    source.take(STATEMENT_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    let mut script = without_down_sections(context, input)?.reader.take(STATEMENT_BYTES_MAX + 1);
+    script.read_to_end(&mut bytes).map_err(|error| invalid(&error.to_string()))?;
     if bytes.len() as u64 > STATEMENT_BYTES_MAX {
         let megabytes = STATEMENT_BYTES_MAX >> 20;
-        return Err(io::Error::other(format!(
+        return Err(invalid(&format!(
             "the statement is longer than {megabytes} MiB; load long lists of values into a table"
         )));
     }
-    String::from_utf8(bytes).map_err(|_| io::Error::other("the text is not UTF-8; convert it"))
-}
-
-fn unreadable(path: &Path, error: &io::Error) -> Failure {
-    let exit = if error.kind() == io::ErrorKind::NotFound { Exit::NotFound } else { Exit::Invalid };
-    Failure::new(exit, format!("{}: {error}", path.display()))
+    String::from_utf8(bytes).map_err(|_| invalid("the text is not UTF-8; convert it"))
 }
