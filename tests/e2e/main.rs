@@ -197,9 +197,11 @@ mod transaction_tools;
 mod migration_files;
 
 /// The free pages of the database.
+mod forming;
 mod free_pages;
 
 /// The statistics of the query planner.
+mod stalls;
 mod statistics;
 
 /// `/metrics`, the alert rules and the dashboard.

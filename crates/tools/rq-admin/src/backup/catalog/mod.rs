@@ -11,6 +11,7 @@ mod links;
 mod listing;
 mod location;
 mod manifest;
+mod neighbors;
 mod newest;
 mod preservation;
 mod time;
@@ -23,6 +24,7 @@ use std::{
 };
 
 use rq_archive::At;
+use rq_blob::timeout::bounded;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -39,10 +41,12 @@ pub(crate) use self::{
     listing::{SUFFIX, inventory, list, list_beside},
     location::{Directory, File, is_directory, replace, unreadable},
     manifest::{Compression, Exclusions, Manifest},
+    neighbors::{warn_about_files_after_point, warn_about_ignored_wal, warn_about_later_files},
     newest::{admit, hidden_by},
     preservation::preserve_replaced,
     time::{age, name_by_time, time_in_name, whole_seconds},
 };
+use crate::store_timeout;
 
 /// Writes the manifest next to a backup.
 ///
@@ -103,15 +107,13 @@ pub(crate) async fn announce_replacement(path: &Path, new: &Manifest) -> Result<
 /// The file system refuses the change.
 pub(crate) fn set_mode(path: &Path, mode: u32) -> Result<(), Failure> {
     let files = [path.with_added_extension(SUFFIX.trim_start_matches('.')), path.to_owned()];
-    files
-        .iter()
-        .try_for_each(|file| fs::set_permissions(file, fs::Permissions::from_mode(mode)))
-        .map_err(|error| {
-            Failure::new(
-                Exit::Sql,
-                format!("{} exists, but --file-mode failed: {error}", path.display()),
-            )
-        })
+    let set = move |file: &Path| fs::set_permissions(file, fs::Permissions::from_mode(mode));
+    files.iter().try_for_each(|file| bounded(file, set)).map_err(|error| {
+        Failure::new(
+            Exit::Sql,
+            format!("{} exists, but --file-mode failed: {error}", path.display()),
+        )
+    })
 }
 
 /// Removes the manifest of a backup, if there is one.
@@ -159,7 +161,7 @@ async fn resolve_among(path: &Path, at: Option<At>, warns: bool) -> Result<PathB
     if at.is_some_and(|at| at != At::Latest)
         && !path.to_string_lossy().contains("://")
         && path != Path::new("-")
-        && matches!(path.try_exists(), Ok(false))
+        && store_timeout::is_missing(path)
     {
         let message = format!(
             "{} does not exist; the archive or the backups must be reachable from the machine on which rqctl runs",
@@ -197,7 +199,7 @@ async fn resolve_among(path: &Path, at: Option<At>, warns: bool) -> Result<PathB
 /// Chooses the most advanced backup of a directory, among those taken up to `at`.
 async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result<PathBuf, Failure> {
     let inventory = inventory(&Directory::of(path)?).await?;
-    let mut copies = if warns { inventory.with_warnings() } else { inventory.backups };
+    let mut copies = if warns { inventory.with_warnings() } else { inventory.backups.clone() };
     let mut scripts = Vec::new();
     if !copies.iter().all(BackupFile::may_be_script) {
         (scripts, copies) = copies.into_iter().partition(BackupFile::may_be_script);
@@ -228,6 +230,8 @@ async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result
     if let Some(newest) = newest {
         newest::check_newest(path, newest, &copies)?;
         if warns {
+            let later = warn_about_later_files(path, &inventory, newest, at).await;
+            scripts.retain(|script| !later.contains(&script.path));
             let about_script = doubts::later_script_warning(newest, &scripts);
             for warning in doubts(newest, &copies).into_iter().chain(about_script) {
                 warn(&warning);

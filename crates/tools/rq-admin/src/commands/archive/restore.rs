@@ -29,6 +29,7 @@ use crate::{
     },
     commands::restore::{file, hint::diff_hint},
     signals::unless_stopped,
+    store_timeout,
 };
 
 /// The restore point to use, with its archive.
@@ -49,7 +50,9 @@ pub(crate) async fn choose(
     at: Option<At>,
     prefers_archive: bool,
 ) -> Result<Option<ChosenPoint>, Failure> {
-    let Some(url) = source.to_str().filter(|url| url.contains("://") || source.is_dir()) else {
+    let Some(url) =
+        source.to_str().filter(|url| url.contains("://") || store_timeout::is_dir(source))
+    else {
         return Ok(None);
     };
     // An invalid identity file must not look like a missing archive below.
@@ -102,6 +105,14 @@ pub(crate) async fn choose(
             Exit::Refused,
             format!("{url}: {objection}. Choose one with --at"),
         ));
+    }
+    match at.unwrap_or_default() {
+        At::Latest => catalog::warn_about_files_after_point(source, plan.point.time, None).await,
+        At::Time(at) => {
+            catalog::warn_about_files_after_point(source, plan.point.time, Some(at)).await
+        }
+        // The user has named the restore point.
+        At::Index(_) | At::Txid(_) => {}
     }
     plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
     let falls_short = shortfall.inspect(|warning| rq_terminal::terminal::warn(warning)).is_some();
