@@ -13,7 +13,6 @@ use rq_terminal::{
 
 use crate::{
     commit::rollback_unconfirmed,
-    diagnostic,
     lookup::LOOKUP_TIMEOUT,
     session::Transaction,
     shell::Shell,

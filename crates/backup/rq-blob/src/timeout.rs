@@ -116,7 +116,10 @@ fn start<T: Send + 'static>(
     work: impl FnOnce(&Path) -> T + Send + 'static,
 ) -> io::Result<(thread::JoinHandle<()>, Receiver<T>)> {
     if let Some(expired) = lock(&EXPIRED).as_ref().filter(|expired| expired.is_blocked()) {
-        // Dropping the work could close or remove a file, and so block too.
+        #[expect(
+            clippy::mem_forget,
+            reason = "dropping the work could close a file, and so block"
+        )]
         std::mem::forget(work);
         return Err(io::Error::new(ErrorKind::TimedOut, expired.message.clone()));
     }

@@ -428,7 +428,7 @@ impl Client {
     /// Whether the host reports that it was removed from its cluster.
     async fn was_removed(&self, timeout: Duration) -> bool {
         let params = Params { timeout: timeout.into(), ..Params::default() };
-        let Ok(response) = self.send(Request::get(target(paths::READYZ, &params))).await else {
+        let Ok(mut response) = self.send(Request::get(target(paths::READYZ, &params))).await else {
             return false;
         };
         if response.headers().contains_key(rq_api::headers::REMOVED) {

@@ -1,9 +1,8 @@
 //! `/db/history/forget`: removes old writes from the history of all members.
 
 use http::StatusCode;
-use rq_api::{error::Code, messages::UnknownParameter};
+use rq_api::messages::UnknownParameter;
 use rq_history::document::ForgetRequest;
-use rq_node::Error;
 
 use crate::server::{error, respond::Reply, service::HttpCall};
 

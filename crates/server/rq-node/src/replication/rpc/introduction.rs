@@ -63,6 +63,7 @@ impl Newcomer {
 
 /// The identity and state that a node reports to other nodes.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
+#[expect(clippy::struct_excessive_bools, reason = "a message of independent facts")]
 pub(crate) struct Metadata {
     /// The node ID.
     #[prost(string, tag = "1")]

@@ -458,7 +458,8 @@ impl Coordinator {
                 TransactionOutcome::NotCommitted(_)
                     if self.transactions.state.engine.parking.is_skipped(base + 1) =>
                 {
-                    Err(self.transactions.state.engine.parking.skip_error(base + 1).into())
+                    let error = self.transactions.state.engine.parking.skip_error(base + 1);
+                    Err(Error::of_entry(error).into())
                 }
                 TransactionOutcome::NotCommitted(_) => Ok(Reply::SendTranscript),
                 outcome => outcome.commit_result().map(|()| Reply::Committed(None)),

@@ -7,7 +7,6 @@ use rq_sqlite::{
 };
 
 use crate::{
-    Error,
     base::{
         command::{Command, tag::Tag},
         sqlite_version::SqliteVersion,
@@ -63,12 +62,13 @@ impl Job {
 
     /// The outcome if the entry is skipped. Each request needs its own error: without an outcome, a write would count
     /// as lost and a transaction as committed.
-    pub(super) fn skipped(&self, outcome: RequestOutcome) -> Applied {
+    pub(super) fn skipped(&self, error: rq_sql::SqlError) -> Applied {
         let count = match self.entry().operation {
             Operation::Batch(requests) => requests.len(),
             Operation::Group(members) => members.len(),
             _ => 1,
         };
+        let outcome = RequestOutcome { error: Some(error), ..RequestOutcome::default() };
         Applied { requests: vec![outcome; count] }
     }
 

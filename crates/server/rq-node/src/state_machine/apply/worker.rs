@@ -18,7 +18,6 @@ use super::{
     stall::StallGuard,
 };
 use crate::{
-    Error,
     base::{environment::Clock, observe::metrics::Metrics},
     state_machine::{
         apply::{commits::Commits, durability::Durability, incoming_loads::IncomingLoads},
@@ -314,7 +313,7 @@ impl Worker {
                     self.metrics.entries_skipped.add(1);
                     tracing::warn!(component = "store", "entry {index} ({excerpt}) was skipped");
                 }
-                Ok(JobOutcome::Applied(job.skipped(self.parking.skip_outcome(index))))
+                Ok(JobOutcome::Applied(job.skipped(self.parking.skip_error(index))))
             }
         }
     }

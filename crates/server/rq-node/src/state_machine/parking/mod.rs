@@ -12,8 +12,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use rq_sql::ErrorKind;
-use rq_sqlite::RequestOutcome;
+use rq_sql::{ErrorKind, Origin, SqlError};
 use rq_sqlite::{Skips, Writer};
 use rq_storage::{read_small, replace_small};
 use rq_sync::lock;
@@ -342,13 +341,14 @@ impl Parking {
         lock(&self.state).skips.indexes.contains(&index)
     }
 
-    /// The outcome of each request of a skipped entry.
-    pub(crate) fn skip_outcome(&self, index: u64) -> RequestOutcome {
-        if self.was_cancelled(index) {
-            RequestOutcome::failure(ErrorKind::Cancelled, Error::Cancelled.to_string())
+    /// The error of each request of a skipped entry.
+    pub(crate) fn skip_error(&self, index: u64) -> SqlError {
+        let (kind, message) = if self.was_cancelled(index) {
+            (ErrorKind::Cancelled, Error::Cancelled.to_string())
         } else {
-            RequestOutcome::failure(ErrorKind::Other, SKIPPED)
-        }
+            (ErrorKind::Other, SKIPPED.to_owned())
+        };
+        SqlError { kind, message, origin: Origin::Write }
     }
 
     /// Whether an entry was skipped because a user has cancelled it.

@@ -109,7 +109,7 @@ pub(crate) async fn choose(
     match at.unwrap_or_default() {
         At::Latest => catalog::warn_about_files_after_point(source, plan.point.time, None).await,
         At::Time(at) => {
-            catalog::warn_about_files_after_point(source, plan.point.time, Some(at)).await
+            catalog::warn_about_files_after_point(source, plan.point.time, Some(at)).await;
         }
         // The user has named the restore point.
         At::Index(_) | At::Txid(_) => {}

@@ -31,7 +31,7 @@ pub async fn run(context: &Context, Store::Check { url }: &Store) -> Result<(), 
     )? {
         return Ok(());
     }
-    let checking = async { Ok(store.check().await) };
+    let checking = async { Ok(Box::pin(store.check()).await) };
     let results = unless_stopped(checking, "objects named rq-check-… may be left").await?;
     let (mut rows, mut data, mut failure) = (Vec::new(), Vec::new(), None);
     for (operation, support) in &results {

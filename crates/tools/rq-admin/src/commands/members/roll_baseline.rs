@@ -72,6 +72,7 @@ mod tests {
     use rq_health::{
         Cluster, Impairment, ImpairmentKind, Member, MemberStatus,
         store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUPS_INACCESSIBLE},
+        warnings::{ReportedWarning, WarningKind},
     };
 
     use super::{super::roll_findings::from_status, *};
@@ -86,7 +87,7 @@ mod tests {
             makes_backups: true,
             ..MemberStatus::default()
         });
-        states[1].warnings.push("no users".to_owned());
+        states[1].warnings.push(no_users());
         impair(&mut states[1], ImpairmentKind::SettingsDiffer);
         change(&mut states);
         let members = ["a", "b", "c"].into_iter().zip(states).map(|(id, state)| {
@@ -103,6 +104,11 @@ mod tests {
         from_status(&Cluster { members: members.collect() }, Vec::new())
     }
 
+    fn no_users() -> ReportedWarning {
+        let kind = WarningKind::OpenAddress;
+        ReportedWarning { kind, text: "no users".to_owned() }
+    }
+
     fn impair(state: &mut MemberStatus, kind: ImpairmentKind) {
         state.impairments.push(Impairment { kind, ..Impairment::default() });
     }
@@ -116,7 +122,7 @@ mod tests {
             (|states| impair(&mut states[2], ImpairmentKind::Upgrading), None),
             (|states| impair(&mut states[2], ImpairmentKind::SettingsDiffer), None),
             (|states| states[2].applied_index = 2000, Some("health")),
-            (|states| states[2].warnings.push("no users".to_owned()), Some("auth")),
+            (|states| states[2].warnings.push(no_users()), Some("auth")),
             (|states| states[2].makes_backups = false, Some("backups")),
             (|states| impair(&mut states[2], ImpairmentKind::StoreFailing), Some("stores")),
             (|states| impair(&mut states[2], ImpairmentKind::Unknown), Some("health")),

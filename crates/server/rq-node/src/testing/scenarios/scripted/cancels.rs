@@ -59,7 +59,7 @@ fn a_cancelled_write_is_not_done_and_is_no_damage() {
             }
             for position in 0..nodes + 2 {
                 let parking = &story.life(position).node.inner().state.engine.parking;
-                assert_eq!(parking.skip_error(index), Error::Cancelled);
+                assert_eq!(Error::of_entry(parking.skip_error(index)), Error::Cancelled);
                 story.assert_no_damage(position);
                 assert_eq!(story.sees_long_write(position, Level::None).await, Some(false));
             }
