@@ -304,5 +304,5 @@ fn a_file_is_read_as_load_reads_it() {
     // The checks of a drill are a script too.
     std::fs::write(desk.path("checks.sql"), "SELECT 1; -- passes\rSELECT 0;\r").unwrap();
     desk.ok("rqctl backup create b");
-    desk.expect("rqctl backup drill b --check checks.sql", 9, "1 of 2 checks failed");
+    desk.expect("rqctl backup drill b --check checks.sql", 8, "1 of 2 checks failed");
 }

@@ -15,7 +15,7 @@ fn a_waiting_node_says_whom_it_waits_for() {
     desk.connect(&node);
     let expected = format!("present: a; not heard from: {absent}");
     wait_until("the log names the absent node", || node.log().contains(&expected));
-    desk.expect("rqctl status", 5, &expected);
+    desk.expect("rqctl status", 6, &expected);
     node.kill();
 }
 

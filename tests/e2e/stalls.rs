@@ -68,7 +68,7 @@ fn the_timeout_ends_a_command_whose_system_call_never_returns() {
         "archive show archive",
         "restore plan archive",
     ] {
-        desk.expect(&format!("rqctl {command} --timeout 2s"), 10, "has made no progress for 2s");
+        desk.expect(&format!("rqctl {command} --timeout 2s"), 124, "has made no progress for 2s");
     }
     desk.ok("test -e failed; grep 'rq_backup_success.* 0' job.prom");
 }
@@ -79,5 +79,5 @@ fn the_timeout_ends_a_command_whose_object_store_does_not_respond() {
     let url = format!("s3://bucket/b/?endpoint=http://{}&region=test", store.local_addr().unwrap());
     let keys = "AWS_ACCESS_KEY_ID=key AWS_SECRET_ACCESS_KEY=secret";
     let command = format!("{keys} rqctl backup list '{url}' --timeout 1s");
-    Desk::new().expect(&command, 10, "has made no progress for 1s");
+    Desk::new().expect(&command, 124, "has made no progress for 1s");
 }
