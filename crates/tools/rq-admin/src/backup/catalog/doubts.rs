@@ -10,7 +10,6 @@ use rq_backup::BackupStamp;
 use super::{
     dating::{TimeSource, ZONE_OFFSET_MAX, is_same_day},
     entry::BackupFile,
-    listing::NO_MANIFEST,
     manifest::Manifest,
 };
 
@@ -84,7 +83,7 @@ pub(crate) fn doubts(chosen: &BackupFile, backups: &[BackupFile]) -> Vec<String>
         ));
     }
     if let Err(problem) = &chosen.manifest
-        && problem.reason != NO_MANIFEST
+        && !problem.is_missing
         && others.next().is_some()
     {
         warnings

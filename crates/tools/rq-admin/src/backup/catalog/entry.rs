@@ -63,13 +63,19 @@ pub(crate) struct BackupFile {
 pub(crate) struct ManifestProblem {
     /// The explanation for the user.
     pub(crate) reason: String,
+    /// Whether the file has no manifest at all.
+    pub(super) is_missing: bool,
     /// The manifest, if it is intact but the file has another size.
     pub(super) mismatched: Option<Box<Manifest>>,
 }
 
 impl ManifestProblem {
     pub(crate) fn none(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), mismatched: None }
+        Self { reason: reason.into(), is_missing: false, mismatched: None }
+    }
+
+    pub(super) fn missing() -> Self {
+        Self { is_missing: true, ..Self::none("no manifest") }
     }
 
     /// Whether the problem proves that the backup is damaged.

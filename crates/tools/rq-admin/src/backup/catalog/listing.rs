@@ -26,14 +26,8 @@ use crate::backup::cloud;
 /// Appended to a backup's name to name its manifest.
 pub(crate) const SUFFIX: &str = rq_backup::MANIFEST_SUFFIX;
 
-/// The reason that is given for a file without a manifest.
-pub(super) const NO_MANIFEST: &str = "no manifest";
-
 /// The extensions that identify a backup without a manifest, before the suffixes of compression and encryption.
 const KNOWN_EXTENSIONS: &[&str] = &[".sqlite", ".sqlite3", ".db", ".sql"];
-
-/// Introduces the name of an intact backup in the message about a damaged one.
-const PREVIOUS: &str = "; the previous backup is ";
 
 /// How many manifests are read concurrently.
 const CONCURRENT_READS: usize = 16;
@@ -79,7 +73,7 @@ impl BackupFile {
 
     /// Extends a "backup is damaged" error with the name of the previous backup in the same directory.
     pub(crate) async fn with_advice(&self, failure: Failure) -> Failure {
-        if failure.exit != Exit::Invalid || failure.message.contains(PREVIOUS) {
+        if failure.exit != Exit::Invalid {
             return failure;
         }
         let others = list_beside(Path::new(&self.path)).await;
@@ -91,7 +85,7 @@ impl BackupFile {
 }
 
 pub(super) fn advice(older: Option<&BackupFile>) -> String {
-    older.map_or_else(String::new, |older| format!("{PREVIOUS}{}", older.path))
+    older.map_or_else(String::new, |older| format!("; the previous backup is {}", older.path))
 }
 
 /// Reads the manifest of a backup, and checks it against the file's size.
@@ -100,7 +94,7 @@ async fn read_manifest(
     bytes: u64,
 ) -> Result<Result<Manifest, ManifestProblem>, Failure> {
     let Some(text) = file.with_suffix(SUFFIX)?.read().await? else {
-        return Ok(Err(ManifestProblem::none(NO_MANIFEST)));
+        return Ok(Err(ManifestProblem::missing()));
     };
     let mut manifest = Manifest::read(&text);
     if let Ok(old) = &mut manifest
@@ -114,7 +108,7 @@ async fn read_manifest(
         told if told == bytes => Ok(manifest),
         told => {
             let reason = format!("damaged: it has {bytes} bytes, but its manifest says {told}");
-            Err(ManifestProblem { reason, mismatched: Some(Box::new(manifest)) })
+            Err(ManifestProblem { reason, is_missing: false, mismatched: Some(Box::new(manifest)) })
         }
     }))
 }
@@ -207,7 +201,7 @@ pub(crate) async fn inventory(folder: &Directory) -> Result<Inventory, Failure> 
     }
     let read = found.into_iter().map(async |(entry, file)| {
         let manifest = if !has(&entry.name, SUFFIX) {
-            Err(ManifestProblem::none(NO_MANIFEST))
+            Err(ManifestProblem::missing())
         } else if file.with_suffix(SUFFIX)?.is_forbidden() {
             // One run as another user must not stop all later ones.
             Err(ManifestProblem::none("this user may not read its manifest; change its owner"))
