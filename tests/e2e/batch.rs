@@ -292,8 +292,8 @@ fn a_file_is_read_as_load_reads_it() {
     let (desk, node) = crate::backup_choice::start();
     let script = "DELETE FROM t -- only the old rows\rWHERE v = 'old';\r";
     let utf16 = "\u{feff}".encode_utf16().chain(script.encode_utf16()).flat_map(u16::to_le_bytes);
-    std::fs::write(desk.path("returns.sql"), script).unwrap();
-    std::fs::write(desk.path("utf16.sql"), utf16.collect::<Vec<_>>()).unwrap();
+    fs::write(desk.path("returns.sql"), script).unwrap();
+    fs::write(desk.path("utf16.sql"), utf16.collect::<Vec<_>>()).unwrap();
     desk.ok("gzip -k returns.sql");
     for source in ["returns.sql", "utf16.sql", "returns.sql.gz", "- < returns.sql"] {
         node.execute(r#"["INSERT INTO t VALUES ('old')"]"#);
@@ -302,7 +302,7 @@ fn a_file_is_read_as_load_reads_it() {
     }
 
     // The checks of a drill are a script too.
-    std::fs::write(desk.path("checks.sql"), "SELECT 1; -- passes\rSELECT 0;\r").unwrap();
+    fs::write(desk.path("checks.sql"), "SELECT 1; -- passes\rSELECT 0;\r").unwrap();
     desk.ok("rqctl backup create b");
     desk.expect("rqctl backup drill b --check checks.sql", 8, "1 of 2 checks failed");
 }

@@ -358,6 +358,6 @@ fn a_restore_is_undone_if_an_index_takes_its_columns_from_the_table() {
     desk.ok("rqctl backup create old.db");
     node.execute(r#"["INSERT INTO t VALUES ('late')"]"#);
     let output = desk.ok("rqctl restore run old.db --table t --confirm 1");
-    desk.ok(&format!("{} --confirm 1", crate::desk::after(&output, "To undo: ")));
+    desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
     assert_eq!(node.value("SELECT v FROM search WHERE search MATCH 'late'"), "late");
 }

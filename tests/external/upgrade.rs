@@ -467,16 +467,16 @@ fn errors_cross_between_the_releases(release: &Release) {
         cluster.wait_settled();
         for node in (0..3).map(|member| cluster.node(member)) {
             for (path, body, status, code) in [
-                ("/db/execute", json!([endless]).to_string(), 200, "budget_exceeded"),
+                ("/db/execute", serde_json::json!([endless]).to_string(), 200, "budget_exceeded"),
                 (
                     "/db/execute",
-                    json!(["ATTACH 'a' AS a"]).to_string(),
+                    serde_json::json!(["ATTACH 'a' AS a"]).to_string(),
                     200,
                     "not_authorized_statement",
                 ),
                 (
                     "/db/execute",
-                    json!(["INSERT INTO mixed VALUES (1), (1)"]).to_string(),
+                    serde_json::json!(["INSERT INTO mixed VALUES (1), (1)"]).to_string(),
                     200,
                     "constraint_violation",
                 ),
