@@ -419,7 +419,8 @@ fn a_damaged_database_is_rewritten_only_by_force() {
     scene.desk.expect("rqctl shrink --yes", 11, advice);
     scene.desk.expect("rqctl shrink --dry-run", 11, "use rqctl shrink --force");
     scene.desk.expect("rqsh -c VACUUM", 3, advice);
-    let script = "INSERT INTO log VALUES ('a long script');\n".repeat(300_000);
+    // This script cannot be one transaction, so it would run on a copy.
+    let script = "VACUUM; INSERT INTO log VALUES ('a script');";
     assert!(scene.node.post("/db/load", script).text().contains(advice));
     scene.write_archived();
     scene.assert_archive_is_intact(2);
@@ -443,7 +444,7 @@ fn a_damaged_follower_stops_vacuum_and_shrink() {
     cluster.wait_all_ready();
 
     let leader = cluster.node(cluster.wait_leader());
-    let refusal = format!("node {} reports that its database is damaged", member + 1);
+    let refusal = format!("node n{} reports that its database is damaged", member + 1);
     assert!(leader.post("/db/execute", r#"["VACUUM"]"#).text().contains(&refusal));
     assert!(leader.post("/db/shrink", "{}").text().contains(&refusal));
     cluster.stop(member);

@@ -81,7 +81,10 @@ fn errors_that_released_programs_hash_or_parse_keep_their_wording() {
 
     let load = node.post("/db/load", "CREATE TABLE u (a); SELECT nope;").text();
     assert!(load.contains(r#""error":"line 1: no such column: nope"#), "{load}");
-    let undo = node.post("/db/undo", r#"{"writes": {"tables": ["t"]}, "dry_run": true}"#).json();
+    node.post("/db/load", "VACUUM; INSERT INTO t VALUES ('this replaces the database');");
+    let undo = node
+        .post("/db/undo", r#"{"writes": {"since": "2020-01-01T00:00:00Z"}, "dry_run": true}"#)
+        .json();
     let refusal = &undo["refusal"];
     let ending = format!(" cannot be undone, because {}", refusal["obstacle"].as_str().unwrap());
     assert!(refusal["message"].as_str().unwrap().ends_with(&ending), "{undo}");
