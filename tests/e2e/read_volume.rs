@@ -18,17 +18,21 @@ fn fill(node: &Node) {
 
 /// The bytes that the archive's recorder has read. The consistency checks read on other threads.
 fn bytes_read_by_recorder(node: &mut Node) -> u64 {
+    bytes_read_by_thread(node, "rq-arch-record")
+}
+
+fn bytes_read_by_thread(node: &mut Node, thread_name: &str) -> u64 {
     let threads = fs::read_dir(format!("/proc/{}/task", node.process().id())).unwrap();
     for thread in threads {
         let directory = thread.unwrap().path();
         let name = fs::read_to_string(directory.join("comm")).unwrap_or_default();
-        if name.trim() == "rq-arch-record" {
+        if name.contains(thread_name) {
             let counters = fs::read_to_string(directory.join("io")).unwrap();
             let bytes = counters.lines().find_map(|line| line.strip_prefix("rchar: ")).unwrap();
             return bytes.parse().unwrap();
         }
     }
-    panic!("the node has no recorder: {}", node.log());
+    panic!("the node has no thread {thread_name}: {}", node.log());
 }
 
 fn archive_a_write(cluster: &Cluster, member: usize) {
@@ -105,4 +109,20 @@ fn a_rehearsal_compares_its_copy_without_a_backup_of_it() {
     let files = fs::read_to_string(desk.path("files.txt")).unwrap();
     let backups = files.lines().filter(|path| !path.contains("/data/")).count();
     assert!(files.contains("/data/db.sqlite") && backups == 1, "{files}");
+}
+
+#[test]
+fn dropping_a_not_null_constraint_reads_no_row() {
+    let mut node = Node::start();
+    fill(&node);
+    node.execute(r#"["ALTER TABLE files ALTER body SET NOT NULL"]"#);
+    // The restart empties the writer's cache.
+    node.stop();
+    node.restart_with(&[]);
+    node.execute(r#"["INSERT INTO small VALUES (1)"]"#);
+
+    let before = bytes_read_by_thread(&mut node, "applier");
+    node.execute(r#"["ALTER TABLE files ALTER COLUMN body DROP NOT NULL"]"#);
+    let read = bytes_read_by_thread(&mut node, "applier") - before;
+    assert!(read < DATABASE_BYTES / 10, "{read} bytes were read");
 }

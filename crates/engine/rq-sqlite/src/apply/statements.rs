@@ -10,6 +10,7 @@
 
 use std::collections::HashMap;
 
+use rq_sql::token::tokens;
 use rusqlite::Connection;
 
 use crate::{
@@ -111,6 +112,12 @@ impl ClientStatements {
             && let Some(insert) = &mut facts.insert
         {
             insert.has_rowids = self.has_rowids(writer, insert);
+        }
+        // SQLite names the column of `SET NOT NULL` and `DROP NOT NULL` as that of `DROP COLUMN`.
+        if facts.dropped_column.is_some()
+            && tokens(&sql[..compiled.tail]).any(|token| token.is_word("NULL"))
+        {
+            facts.dropped_column = None;
         }
         let is_whole = is_blank(&sql[compiled.tail..]);
         Ok(ClientStatement { compiled, facts, text: None, is_whole })
