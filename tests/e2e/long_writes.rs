@@ -352,3 +352,41 @@ fn lock_hold_lets_a_user_with_load_outlast_the_limits_of_the_lock() {
     migration.all(leader, &["PRAGMA user_version = 2", "COMMIT"]);
     assert_eq!(leader.value("PRAGMA user_version"), 2);
 }
+
+#[test]
+fn the_limit_of_the_lock_interrupts_a_statement_that_keeps_a_write_waiting() {
+    let node = Node::builder().flags(NO_STEP_LIMIT).flags(["-limit-lock-hold=100ms"]).start();
+    node.execute(TABLES);
+    let steps = ["BEGIN IMMEDIATE", "INSERT INTO big VALUES (1)", ENDLESS];
+    let requests = steps.map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    let request = Request::post("/v2/pipeline", json!({ "requests": requests }).to_string());
+    let mut connection = node.connect();
+    let migration = thread::spawn(move || connection.request(&request).unwrap().text());
+    wait_until("the statement runs", || node.get("/db/transactions").text().contains("WITH n"));
+
+    node.execute(r#"["INSERT INTO small VALUES (1)"]"#);
+    let response = migration.join().unwrap();
+    assert!(response.contains("(-limit-lock-hold)"), "{response}");
+    assert_eq!(node.value("SELECT count(*) FROM big"), 0);
+}
+
+#[test]
+fn a_handover_waits_for_the_holder_of_the_lock() {
+    let cluster = Cluster::builder(3).flags(["-limit-lock-idle=10m"]).start();
+    let (leader, follower) =
+        (cluster.node(cluster.wait_leader()), cluster.node(cluster.a_follower()));
+    leader.execute(TABLES);
+    let mut stream = Stream::new("");
+    stream.all(follower, &["BEGIN IMMEDIATE", "INSERT INTO small VALUES (1)"]);
+
+    thread::scope(|scope| {
+        let handover = scope.spawn(|| leader.post("/leader?wait=true", ""));
+        wait_until("the handover waits for the lock", || {
+            assert!(!handover.is_finished(), "the handover has not waited");
+            leader.get("/db/transactions").json()["waiting_writes"] == 1
+        });
+        stream.all(follower, &["COMMIT"]);
+        assert_eq!(handover.join().unwrap().status, 200);
+    });
+    assert_eq!(follower.value("SELECT count(*) FROM small"), 1);
+}

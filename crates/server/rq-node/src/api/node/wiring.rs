@@ -154,6 +154,7 @@ impl LowerLayers {
             opened_at: tokio::time::Instant::now(),
             survivor: Mutex::default(),
             awaited_entries: Mutex::default(),
+            write_lock: Arc::<WriteLock>::clone(&serving.transactions.lock),
             base: Arc::clone(base),
             state: Arc::clone(state),
             replication: Arc::clone(replication),

@@ -36,6 +36,8 @@ pub(super) const ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a leadership transfer waits for a membership change in progress.
 const CHANGE_GRACE: Duration = Duration::from_millis(500);
+/// How long a leadership transfer waits for the transaction that holds the write lock.
+const TRANSACTION_GRACE: Duration = Duration::from_secs(1);
 /// The maximum length of a node ID or address, in bytes.
 const ID_BYTES_MAX: usize = 1024;
 /// The maximum length of an API URL, in bytes.
@@ -345,6 +347,14 @@ impl Membership {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let to = self.successor(target).await?;
+
+        // The lock does not move with leadership, so its holder could conflict on the next leader.
+        // A share of the lock waits for that transaction, and keeps the next one from beginning.
+        let _between_transactions = match self.write_lock.try_share() {
+            Some(shared) => Some(shared),
+            None => self.write_lock.share(Some(TRANSACTION_GRACE)).await.ok(),
+        };
+
         let term = self.replication.consensus.view().term;
         let deadline = Instant::now() + TRANSFER_TIMEOUT;
         let mut changes = self.replication.consensus.changes();

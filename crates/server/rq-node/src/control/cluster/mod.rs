@@ -60,6 +60,8 @@ pub(crate) struct Membership {
     pub(crate) survivor: Mutex<Option<String>>,
     /// On the leader: an entry that each lagging voter has yet to apply, by node ID.
     pub(crate) awaited_entries: Mutex<std::collections::BTreeMap<String, lag::AwaitedEntry>>,
+    /// The leader's write lock, for whose holder a leadership transfer waits.
+    pub(crate) write_lock: Arc<dyn crate::serving::write::gate::WriteGate>,
 
     pub(crate) base: Arc<BaseLayer>,
     pub(crate) state: Arc<StateLayer>,

@@ -140,6 +140,11 @@ impl Transactions {
         let user = credentials.map(|it| it.username().to_owned());
         let _in_use =
             self.take_lock(Claimant { id, user: user.clone(), node: call.node.clone() }).await?;
+        // After a handover, only the new leader's lock keeps other writes away.
+        if !self.replication.consensus.leads() {
+            self.lock.release(id);
+            return Err(self.replication.consensus.not_leader(&self.base.identity).into());
+        }
         if call.holds_lock {
             self.lock.lift_limits(id);
         }
@@ -278,6 +283,7 @@ impl Transactions {
         let advance = if let Some(advance) = self.advance_here(&call, shape, &context) {
             advance
         } else {
+            let is_statement = matches!(call.action, Action::Run(_));
             let work = move |writer: &mut Writer| advance(writer, call, &context);
             tokio::select! {
                 biased;
@@ -286,6 +292,10 @@ impl Transactions {
                     drop(interrupter);
                     self.state.progress.wait_applied(index, ROUND_TIMEOUT).await?;
                     return Ok(Reply::SendTranscript);
+                }
+                // Returning drops the interrupter, which stops the statement.
+                () = self.lock.abort_at_hold_limit(id), if is_statement => {
+                    return Err(error::held_too_long(self.base.options.transactions.lock_hold));
                 }
             }
         };

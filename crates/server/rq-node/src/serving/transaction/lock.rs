@@ -211,6 +211,30 @@ impl WriteLock {
         }
     }
 
+    /// Aborts this holder once it has kept others waiting for `-limit-lock-hold`, even during a
+    /// call, and returns then. Never returns if the transaction has lost the lock otherwise.
+    pub(super) async fn abort_at_hold_limit(&self, id: u64) {
+        loop {
+            self.contention().await;
+            let left = {
+                let mut state = lock(&self.state);
+                let holder = state.holder.as_ref().filter(|holder| holder.claimant.id == id);
+                let Some(holder) = holder.filter(|holder| !holder.has_lifted_limits) else { break };
+                let waited = holder.contended_since.map(|since| since.elapsed());
+                let left = self.limits.lock_hold.saturating_sub(waited.unwrap_or_default());
+                if left.is_zero() && !state.waiting.is_empty() {
+                    state.remember(id, AbortReason::HeldTooLong);
+                    state.holder = None;
+                    self.metrics.transactions.lock_revocations.add(1);
+                    return;
+                }
+                left
+            };
+            tokio::time::sleep(left).await;
+        }
+        std::future::pending().await
+    }
+
     /// Whether a transaction waits for the lock.
     pub(crate) fn has_waiting_transaction(&self) -> bool {
         lock(&self.state).waiting.values().any(|(claimant, _)| claimant.is_some())
@@ -445,6 +469,21 @@ mod tests {
         };
         let (statements, shared) = tokio::join!(biased; busy, lock.share(None));
         assert_eq!((statements, shared.is_ok()), (4, true));
+        assert_eq!(lock.abort_reason(1), Some(AbortReason::HeldTooLong));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_running_statement_is_aborted_only_while_a_write_waits() {
+        let minute = Duration::from_secs(60);
+        let lock = write_lock();
+        let _in_use = lock.acquire(claimant(1)).await;
+        let statement = || tokio::time::timeout(minute, lock.abort_at_hold_limit(1));
+        let (impatient, aborted) =
+            tokio::join!(lock.share(Some(Duration::from_secs(1))), statement());
+        assert!(impatient.is_err() && aborted.is_err());
+
+        let (patient, aborted) = tokio::join!(lock.share(None), statement());
+        assert!(patient.is_ok() && aborted.is_ok());
         assert_eq!(lock.abort_reason(1), Some(AbortReason::HeldTooLong));
     }
 
