@@ -143,6 +143,7 @@ pub(crate) fn rule_suites() -> Vec<Suite> {
         suite!(rehearsals::a_command_cannot_connect_to_the_cluster),
         suite!(rehearsals::a_command_cannot_open_a_mount_of_the_cluster),
         suite!(rehearsals::the_runbook_rehearses_django, applications::need_django),
+        suite!(rehearsals::a_large_migration_of_django_runs_as_sql, applications::need_django),
         suite!(safety::a_forked_child_writes),
         suite!(safety::ignored_attributes_are_logged),
         suite!(waits::a_waiting_checkpoint_stops_no_reader, libraries::need),

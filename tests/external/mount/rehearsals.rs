@@ -109,3 +109,52 @@ pub(super) fn the_runbook_rehearses_django() {
     assert_eq!(node.value("SELECT count(*) FROM auth_group"), 1);
     assert_eq!(node.value("SELECT count(*) FROM sqlite_schema WHERE name = 'django_session'"), 0);
 }
+
+/// Adds a Boolean field, for which Django rebuilds the table.
+const MIGRATIONS: [(&str, &str); 2] = [
+    (
+        "0001_initial",
+        "operations = [
+        migrations.CreateModel('Order', [('id', models.AutoField(primary_key=True)), ('note', models.TextField())]),
+        migrations.CreateModel('Line', [('id', models.AutoField(primary_key=True)), ('order', models.ForeignKey('Order', models.CASCADE))]),
+    ]",
+    ),
+    (
+        "0002_paid",
+        "dependencies = [('shop', '0001_initial')]
+    operations = [migrations.AddField('Order', 'paid', models.BooleanField(default=False))]",
+    ),
+];
+
+pub(super) fn a_large_migration_of_django_runs_as_sql() {
+    let node = Node::builder().flags(["-fk", "-limit-mount-commit=1MiB"]).start();
+    let mount = Mount::start(&hosts(&node), &[]);
+    let run = |script: &str| run(&node, &mount.path(""), script);
+    let project = fs::read_to_string(source("mount_django").join("app.py")).unwrap();
+    let project = project.replace("sys.argv.pop(1)", "'mnt/app.db'");
+    fs::write(mount.path("manage.py"), project.replace("APPS=[", "APPS=['shop', ")).unwrap();
+    run("mkdir -p shop/migrations; touch shop/__init__.py shop/migrations/__init__.py").unwrap();
+    for (name, body) in MIGRATIONS {
+        let head =
+            "from django.db import migrations, models\nclass Migration(migrations.Migration):";
+        fs::write(
+            mount.path(&format!("shop/migrations/{name}.py")),
+            format!("{head}\n    {body}\n"),
+        )
+        .unwrap();
+    }
+    run("python manage.py migrate shop 0001").unwrap();
+    node.execute(
+        r#"["WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000) INSERT INTO shop_order SELECT i, hex(zeroblob(500)) FROM n",
+            "INSERT INTO shop_line SELECT id, id FROM shop_order"]"#,
+    );
+    assert_fails(run("python manage.py migrate shop"), "disk is full");
+    mount.wait_for("follow \"Django on a mount\" in: rqctl manual schema");
+
+    let recipe = rq_tests::manual::block_with("schema", "sh", "sqlmigrate").join("\n");
+    run(&recipe).unwrap();
+    assert!(run("python manage.py migrate shop").unwrap().contains("No migrations to apply"));
+    let unpaid =
+        "SELECT count(*) FROM shop_order AS o JOIN shop_line ON order_id = o.id WHERE NOT paid";
+    assert_eq!(node.value(unpaid), 2000);
+}

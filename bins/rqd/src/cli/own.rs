@@ -167,8 +167,9 @@ pub struct OwnFlags {
     /// its transaction continues unless what it has read has changed
     #[arg(long, value_name = "uint", default_value = "64", value_parser = parse_uint)]
     pub limit_read_snapshots: u64,
-    /// Maximum size of the pages that one transaction on a mount changes, at most 512MiB. A larger commit fails
-    #[arg(long, value_name = "size", default_value = "64MiB", value_parser = parse_size)]
+    /// Maximum size of the pages that one transaction on a mount changes, at most 512MiB. A larger commit fails.
+    /// By default a sixteenth of the smallest voter's memory, and at least 64MiB
+    #[arg(long, value_name = "size", default_value = "512MiB", value_parser = parse_size)]
     pub limit_mount_commit: u64,
     /// Maximum number of SQLite virtual machine steps for a write request. A statement that needs more
     /// fails and is rolled back

@@ -120,6 +120,7 @@ impl Limits {
             explicit: ExplicitLimits {
                 request_size: is_explicit("limit-body-bytes"),
                 write_memory: is_explicit("limit-write-memory"),
+                mount_commit: is_explicit("limit-mount-commit"),
             },
             parameters: parameters(memory),
             header_bytes,
@@ -153,7 +154,7 @@ impl Limits {
             free_space_bytes: flags.limit_free_space,
             wal_bytes: amount(flags.limit_wal_bytes),
             log_bytes: amount(flags.limit_log_bytes),
-            transactions: transaction_limits(flags)?,
+            transactions: transaction_limits(flags, memory)?,
         })
     }
 }
@@ -180,7 +181,16 @@ fn parameters(memory: Option<u64>) -> usize {
     affordable.unwrap_or(usize::MAX).min(rq_http::Limits::default().parameters_max)
 }
 
-fn transaction_limits(flags: &OwnFlags) -> Result<TransactionLimits, ConfigError> {
+fn transaction_limits(
+    flags: &OwnFlags,
+    memory: Option<u64>,
+) -> Result<TransactionLimits, ConfigError> {
+    let mount_commit_bytes = match memory {
+        Some(memory) if !flags.explicit.contains("limit-mount-commit") => {
+            rq_node::default_mount_commit_bytes(memory)
+        }
+        _ => amount(flags.limit_mount_commit).unwrap_or(u64::MAX).min(512 << 20),
+    };
     let time = |name, flag| Ok(duration_or_never(name, flag)?.unwrap_or(FOREVER));
     Ok(TransactionLimits {
         lock_idle: time("limit-lock-idle", flags.limit_lock_idle)?,
@@ -191,7 +201,7 @@ fn transaction_limits(flags: &OwnFlags) -> Result<TransactionLimits, ConfigError
         idle: time("limit-transaction-idle", flags.limit_transaction_idle)?,
         sessions: number(flags.limit_sessions).unwrap_or(usize::MAX),
         snapshots: number(flags.limit_read_snapshots).unwrap_or(usize::MAX),
-        mount_commit_bytes: amount(flags.limit_mount_commit).unwrap_or(u64::MAX).min(512 << 20),
+        mount_commit_bytes,
     })
 }
 

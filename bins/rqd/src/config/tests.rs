@@ -293,6 +293,8 @@ fn default_limits_scale_with_the_available_memory() {
     assert_eq!((small.body_bytes, small.all_bodies_bytes), (Some(64 << 20), Some(80 << 20)));
     assert_eq!((small.result_bytes, small.write_backlog_bytes), (Some(16 << 20), Some(4 << 20)));
     assert_eq!((small.write_memory, small.query_memory), (256 << 20, 128 << 20));
+    assert_eq!(small.transactions.mount_commit_bytes, 64 << 20);
+    assert_eq!(limits(&[], Some(4 << 30)).transactions.mount_commit_bytes, 256 << 20);
     // An explicit value is not scaled down.
     let asked = limits(&["-limit-body-bytes=1GB"], Some(512 << 20));
     assert_eq!(asked.body_bytes, Some(1_000_000_000));
@@ -305,8 +307,10 @@ fn default_limits_scale_with_the_available_memory() {
         "-limit-query-memory=2GiB",
         "-limit-write-memory=1GiB",
         "-limit-write-backlog-bytes=64MiB",
+        "-limit-mount-commit=512MiB",
     ];
-    let explicit = rq_node::ExplicitLimits { request_size: true, write_memory: true };
+    let explicit =
+        rq_node::ExplicitLimits { request_size: true, write_memory: true, mount_commit: true };
     let Limits { memory, parameters, .. } = small;
     assert_eq!(
         limits(&defaults, memory),

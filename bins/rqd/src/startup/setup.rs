@@ -87,5 +87,8 @@ fn adaptive_limits(limits: &Limits) -> Vec<&'static str> {
     if !limits.explicit.write_memory {
         names.push("write-memory");
     }
+    if !limits.explicit.mount_commit {
+        names.push("mount-commit");
+    }
     names
 }

@@ -286,7 +286,8 @@ impl Outcome {
 pub fn commit_too_large(bytes: u64, max: u64) -> String {
     format!(
         "the transaction changes {bytes} bytes of pages, and the limit is {max}; split the transaction, raise \
-         -limit-mount-commit on all nodes, or run VACUUM and large migrations with rqsh"
+         -limit-mount-commit on all nodes, or run VACUUM and large migrations with rqsh. \
+         For Django, follow \"Django on a mount\" in: rqctl manual schema"
     )
 }
 

@@ -93,7 +93,7 @@ pub use base::options::{
     Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,
 };
 pub use base::request::{Level, Request, RequestKind, ServiceReport};
-pub use base::write_limits::ExplicitLimits;
+pub use base::write_limits::{ExplicitLimits, default_mount_commit_bytes};
 pub use control::cancelling::CancelError;
 pub use control::cluster::conditional::{MemberChange, VersionedMembers};
 pub use control::cluster::formation::{Directory, Formation, Lookup};

@@ -229,9 +229,16 @@ impl Options {
     /// The limits on writes, which are this node's own until a smaller voter is known.
     pub(crate) fn write_limits(&self) -> WriteLimits {
         let Limits { memory_bytes, request_bytes_max, parameters_max, explicit, .. } = self.limits;
+        let mount_commit_bytes = self.transactions.mount_commit_bytes;
         WriteLimits::new(
             self.settings(),
-            OwnLimits { memory_bytes, request_bytes_max, parameters_max, explicit },
+            OwnLimits {
+                memory_bytes,
+                request_bytes_max,
+                parameters_max,
+                mount_commit_bytes,
+                explicit,
+            },
         )
     }
 

@@ -26,6 +26,15 @@ const MEMORY_PER_VALUE_BYTE: u64 = 2;
 const MEMORY_PER_REQUEST_BYTE: usize = 8;
 /// The memory that a voter needs for each parameter of a request.
 const MEMORY_PER_PARAMETER: usize = 512;
+/// The memory that a voter needs for each byte of pages that a commit on a mount changes.
+const MEMORY_PER_PAGE_BYTE: u64 = 16;
+/// The lowest default of `-limit-mount-commit`.
+const MOUNT_COMMIT_MIN: u64 = 64 << 20;
+
+/// The default of `-limit-mount-commit` for a voter with this much memory.
+pub fn default_mount_commit_bytes(memory: u64) -> u64 {
+    (memory / MEMORY_PER_PAGE_BYTE).clamp(MOUNT_COMMIT_MIN, 512 << 20)
+}
 
 /// The limits that the operator has set. The others shrink to fit the smallest voter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,6 +43,8 @@ pub struct ExplicitLimits {
     pub request_size: bool,
     /// Whether `-limit-write-memory` is set.
     pub write_memory: bool,
+    /// Whether `-limit-mount-commit` is set.
+    pub mount_commit: bool,
 }
 
 /// The limits that follow from this node's flags and memory.
@@ -42,6 +53,7 @@ pub(crate) struct OwnLimits {
     pub(crate) memory_bytes: u64,
     pub(crate) request_bytes_max: usize,
     pub(crate) parameters_max: usize,
+    pub(crate) mount_commit_bytes: u64,
     pub(crate) explicit: ExplicitLimits,
 }
 
@@ -111,6 +123,17 @@ impl WriteLimits {
         settings
     }
 
+    /// The maximum size of the pages of one commit on a mount.
+    pub(crate) fn mount_commit_bytes(&self) -> u64 {
+        let own = self.own_limits.mount_commit_bytes;
+        match self.smaller_memory() {
+            Some(memory) if !self.own_limits.explicit.mount_commit => {
+                own.min(default_mount_commit_bytes(memory))
+            }
+            _ => own,
+        }
+    }
+
     /// The memory that limits the size of requests, or `usize::MAX`.
     fn memory_for_requests(&self) -> usize {
         match self.smaller_memory() {
@@ -161,6 +184,7 @@ mod tests {
             memory_bytes: 8 << 30,
             request_bytes_max: 512 << 20,
             parameters_max: 4_000_000,
+            mount_commit_bytes: 512 << 20,
             explicit,
         };
         let limits = WriteLimits::new(Settings { foreign_keys: false, budget }, own);
@@ -186,9 +210,21 @@ mod tests {
     }
 
     #[test]
+    fn a_commit_on_a_mount_gets_a_sixteenth_of_the_smallest_voter() {
+        let limits = beside_small_members(ExplicitLimits::default());
+        for (memory, expected) in [(256 << 20, 64), (2 << 30, 128), (64 << 30, 512)] {
+            limits.update([(1, memory)].into_iter(), &[1]);
+            assert_eq!(limits.mount_commit_bytes() >> 20, expected);
+        }
+        let explicit = ExplicitLimits { mount_commit: true, ..ExplicitLimits::default() };
+        assert_eq!(beside_small_members(explicit).mount_commit_bytes() >> 20, 512);
+    }
+
+    #[test]
     fn an_explicit_limit_is_kept() {
         for (request_size, expected) in [(true, (512, 128)), (false, (32, 1024))] {
-            let explicit = ExplicitLimits { request_size, write_memory: !request_size };
+            let explicit =
+                ExplicitLimits { request_size, write_memory: !request_size, mount_commit: false };
             assert_eq!(mebibytes(&beside_small_members(explicit)), expected);
         }
     }

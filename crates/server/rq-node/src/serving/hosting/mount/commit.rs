@@ -123,7 +123,7 @@ impl Mounts {
                  HTTP, or remove -cdc-config",
             )));
         }
-        let max = self.base.options.transactions.mount_commit_bytes;
+        let max = self.base.write_limits.mount_commit_bytes();
         if bytes > max {
             let message = commit_too_large(bytes, max);
             return Err(CommitFailure::Final(Outcome::rejected(RejectionKind::Full, message)));

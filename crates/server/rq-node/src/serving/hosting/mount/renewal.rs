@@ -170,7 +170,7 @@ impl Mounts {
                 applied: position_of(applied),
                 is_current,
                 has_read_lease: grants_reads && table.may_read(mount),
-                commit_bytes_max: self.base.options.transactions.mount_commit_bytes,
+                commit_bytes_max: self.base.write_limits.mount_commit_bytes(),
                 briefing: table.briefing(name, mount, &members),
                 members,
                 commit_index,
