@@ -197,6 +197,61 @@ fn the_shell_uses_its_settings_and_undoes_a_job() {
 }
 
 #[test]
+fn a_quiet_job_warns_of_each_foreign_key_that_it_can_violate() {
+    let node = Node::start();
+    let desk = create_table(&node, "(id INTEGER PRIMARY KEY, n, code UNIQUE)", 30);
+    execute(
+        &node,
+        "CREATE TABLE child (id INTEGER PRIMARY KEY, note, code REFERENCES t (code) ON DELETE CASCADE);
+         UPDATE t SET code = id; INSERT INTO child SELECT id, '', code FROM t;
+         CREATE TABLE queue AS SELECT 30 AS id;
+         CREATE TRIGGER done AFTER DELETE ON queue BEGIN DELETE FROM t WHERE id = old.id; END",
+    );
+    let job = |arguments: &str| desk.ok(&format!("rqctl batch --yes --quiet {arguments}"));
+    for arguments in ["'UPDATE t SET n = 1'", "'UPDATE child SET note = 1'"] {
+        assert_eq!(job(arguments), "");
+    }
+    for arguments in [
+        "'DELETE FROM t WHERE id = 29'",
+        "'DELETE FROM queue'",
+        "'UPDATE t SET code = -code WHERE id = 28'",
+        "'UPDATE child SET code = 0 WHERE id = 27'",
+    ] {
+        assert!(job(arguments).contains("rows of child without their parent in t"), "{arguments}");
+    }
+
+    // The advice works.
+    assert_eq!(job("'DELETE FROM t WHERE id <= 10' --fk"), "");
+    assert_eq!(node.value("SELECT count(*) FROM child"), 20);
+}
+
+#[test]
+fn the_search_computes_a_subquery_of_from_once() {
+    let node = Node::start();
+    let desk = create_table(&node, KEYED, 200);
+    execute(
+        &node,
+        "CREATE TABLE orders (owner, total); CREATE VIEW sums AS SELECT owner, sum(total) AS total FROM orders GROUP BY 1;
+         INSERT INTO orders SELECT a.id, 1 FROM t AS a, t AS b WHERE b.id <= 10",
+    );
+    let scanned_rows = || {
+        let list = node.get("/db/statements").json();
+        let counts = list["statements"].as_array().unwrap().iter();
+        counts.map(|counts| counts["scanned_rows"].as_u64().unwrap()).sum::<u64>()
+    };
+    let before = scanned_rows();
+    for from in ["sums", "(SELECT owner, sum(total) AS total FROM orders GROUP BY 1) AS sums"] {
+        desk.ok(&format!(
+            "rqctl batch -y 'UPDATE t SET n = n + total FROM {from} WHERE owner = t.id'"
+        ));
+    }
+    assert_eq!(node.value("SELECT count(*) FROM t WHERE n = 20"), 200);
+    // Computing the sums for each row would read the orders at least 400 times.
+    let passes = (scanned_rows() - before) / 2000;
+    assert!((2..150).contains(&passes), "{passes}");
+}
+
+#[test]
 fn cron_gets_metrics_hooks_and_a_lock() {
     let node = Node::start();
     let desk = create_table(&node, KEYED, 30);

@@ -1,6 +1,6 @@
 //! Follows a change through the triggers and foreign keys of a schema.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     ROWID_NAMES,
@@ -190,6 +190,50 @@ impl<'a> Schema<'a> {
         }
         Some([effects, replaced].concat())
     }
+}
+
+/// The child and the parent of each foreign key that a statement or its triggers can violate if the
+/// key is not enforced: they delete from the parent, or set a column of the key on either side.
+pub fn affected_foreign_keys(
+    statement: &BatchStatement,
+    objects: &[SchemaObject],
+) -> BTreeSet<(String, String)> {
+    let schema = Schema::new(objects, false);
+    let direct = Effect::of(statement);
+    // `check` has refused the statement if a trigger is not understood.
+    let mut effects =
+        Vec::from_iter(schema.consequences(direct.clone()).unwrap_or_default().into_keys());
+    effects.push(direct);
+
+    let sets = |table: &str, columns: &[String]| {
+        effects.iter().any(|effect| match &effect.operation {
+            Operation::Update(assigned) if effect.table == table => {
+                !schema.changed_columns(table, assigned).is_disjoint(&lowercase(columns))
+            }
+            _ => false,
+        })
+    };
+    let deletes = |table: &str| {
+        effects.iter().any(|effect| effect.table == table && effect.operation == Operation::Delete)
+    };
+
+    let mut keys = BTreeSet::new();
+    for (child_name, (child, _)) in &schema.tables {
+        for constraint in &child.constraints {
+            let ConstraintKind::ForeignKey(reference) = &constraint.kind else { continue };
+            let parent_name = reference.table.to_ascii_lowercase();
+            let Some((parent, _)) = schema.tables.get(&parent_name) else { continue };
+            let key =
+                if reference.columns.is_empty() { &parent.primary_key } else { &reference.columns };
+            if deletes(&parent_name)
+                || sets(&parent_name, key)
+                || sets(child_name, &constraint.columns)
+            {
+                keys.insert((child.name.clone(), parent.name.clone()));
+            }
+        }
+    }
+    keys
 }
 
 fn insert_effects(mut cursor: Cursor<'_>) -> Option<Vec<Effect>> {

@@ -11,6 +11,7 @@ mod references;
 mod statement;
 
 pub use check::{Equivalence, check};
+pub use effects::affected_foreign_keys;
 pub use statement::BatchStatement;
 
 /// The names by which SQL can refer to the row ID, unless a column has that name.

@@ -130,9 +130,10 @@ async fn prepare(
     }
     plan.undo_note = Box::pin(undo_space::note(connection, &plan)).await;
     if plan.position.range.is_some() {
-        // The warnings are only advice, so a failure to find them stops no job.
-        plan.warnings =
-            Box::pin(scans::warnings(connection, &plan.queries)).await.unwrap_or_default();
+        plan.warnings = plan.foreign_key_warnings();
+        // These warnings are only advice, so a failure to find them stops no job.
+        let scans = Box::pin(scans::warnings(connection, &plan.queries)).await;
+        plan.warnings.extend(scans.unwrap_or_default());
     }
     Ok(plan)
 }

@@ -7,7 +7,7 @@ use rq_sql::{
     batch::{self, BatchStatement, Equivalence, ROWID_NAMES},
     literal::quote_text,
     quote_identifier,
-    schema::{ConstraintKind, ObjectKind, SchemaObject, TableDefinition},
+    schema::{ObjectKind, TableDefinition},
     tables::LIST_DEFINITIONS,
     token::{TokenKind, tokens},
 };
@@ -17,7 +17,7 @@ use super::{
     key::Key,
     position::{KeyRange, Position},
     queries::{Queries, TableKey},
-    row_ids,
+    row_ids, scans,
 };
 use crate::{
     cli::Batch,
@@ -42,7 +42,7 @@ pub(super) struct Plan {
     pub(super) rows: Option<u64>,
     /// Says that the history has no space for the job.
     pub(super) undo_note: Option<String>,
-    /// Name the tables that every batch would read in full.
+    /// Name the foreign keys that are not enforced, and the tables that every batch reads in full.
     pub(super) warnings: Vec<String>,
 }
 
@@ -112,6 +112,22 @@ impl Plan {
         format!("This {verb} {rows} of {} in batches, in the order of {key}", statement.table)
     }
 
+    /// Warns of each foreign key that the job can violate, because it is not enforced.
+    pub(super) fn foreign_key_warnings(&self) -> Vec<String> {
+        let Queries { statement, objects, enforces_foreign_keys, .. } = &self.queries;
+        if *enforces_foreign_keys {
+            return Vec::new();
+        }
+        let warning = |(child, parent)| {
+            format!(
+                "the job can leave rows of {child} without their parent in {parent}, because \
+                 foreign keys cascade and are enforced only with --fk. Add that flag if the \
+                 application enforces them"
+            )
+        };
+        batch::affected_foreign_keys(statement, objects).into_iter().map(warning).collect()
+    }
+
     /// How the job differs from the single statement.
     pub(super) fn notes(&self) -> Vec<String> {
         let table = &self.queries.statement.table;
@@ -129,9 +145,6 @@ impl Plan {
                 "Each batch evaluates the condition again; the job changes at most {}",
                 quantity(rows, "row")
             ));
-        }
-        if !self.queries.enforces_foreign_keys && is_parent(&self.queries.objects, table) {
-            notes.push(format!("Foreign keys refer to {table}, and are enforced only with --fk"));
         }
         notes.extend(self.undo_note.clone());
         notes
@@ -158,7 +171,7 @@ pub(super) async fn analyze(
     let compiled = format!("EXPLAIN QUERY PLAN {sql}");
     let queries =
         [SCHEMA_VERSION, LIST_DEFINITIONS, &compiled, &key_columns, "PRAGMA foreign_keys"];
-    let [version, objects, _, key_columns, foreign_keys] =
+    let [version, objects, steps, key_columns, foreign_keys] =
         connection.read(queries, QUERY_TIMEOUT).await?;
     let (objects, enforces_foreign_keys) = (definitions(objects), integer(&foreign_keys)? != 0);
     let table = objects
@@ -192,6 +205,7 @@ pub(super) async fn analyze(
         schema_version: integer(&version)?,
         objects,
         enforces_foreign_keys,
+        computes_whole_subquery: scans::computes_whole_subquery(steps),
     })
 }
 
@@ -228,13 +242,6 @@ fn rowid_key(table: &TableDefinition) -> Option<TableKey> {
         collations: vec![String::new()],
         index: None,
         is_stable: table.rowid_alias.is_some(),
-    })
-}
-
-fn is_parent(objects: &[SchemaObject], name: &str) -> bool {
-    let tables = objects.iter().filter_map(|object| TableDefinition::parse(&object.sql));
-    tables.flat_map(|table| table.constraints).any(|constraint| {
-        matches!(constraint.kind, ConstraintKind::ForeignKey(parent) if parent.table.eq_ignore_ascii_case(name))
     })
 }
 

@@ -74,6 +74,13 @@ pub(super) async fn warnings(
     Ok(warnings)
 }
 
+/// Whether a query plan computes a subquery, view or common table expression of `FROM` whole.
+pub(super) fn computes_whole_subquery(plan: Rows) -> bool {
+    let is_whole =
+        |detail: &str| detail.starts_with("MATERIALIZE") || detail.starts_with("CO-ROUTINE");
+    plan_steps(plan).iter().any(|step| is_whole(&step.detail))
+}
+
 /// The children, also those of cascades, in which the statement must find rows without an index.
 async fn foreign_key_scans(
     connection: &Connection,
@@ -237,7 +244,7 @@ fn reading_words(queries: &Queries) -> Vec<Word> {
     let mut found = words(statement.assignments.as_deref().unwrap_or_default());
     found.retain(|word| word.depth > 0);
     found.extend(words(&statement.with));
-    found.extend(words(&queries.matches()));
+    found.extend(words(&queries.matches_for_each_row()));
     let mut views: Vec<&SchemaObject> =
         queries.objects.iter().filter(|object| object.kind == ObjectKind::View).collect();
     while let Some(position) = views
