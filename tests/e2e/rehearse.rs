@@ -229,11 +229,12 @@ fn the_file_of_a_tool_is_also_run_as_that_tool_would() {
     assert_eq!(report["lost_rows"], json!({}));
     assert_eq!(report["tool_run"]["lost_rows"], json!({ "book": 2 }));
 
-    // The advice works.
-    for up in ["-- +goose NO TRANSACTION\n-- +goose Up", "-- migrate:up transaction:false"] {
-        write(up, tidy);
-        desk.expect("rqctl rehearse --strict m.sql", 0, "Verdict: passed");
-    }
+    // Without a transaction, only what is sent together shares a session. `migration_tools.rs` of the
+    // external tests compares this with the real tools, and follows the advice.
+    write("-- migrate:up transaction:false", tidy);
+    desk.expect("rqctl rehearse --strict m.sql", 0, "Verdict: passed");
+    write("-- +goose NO TRANSACTION\n-- +goose Up", tidy);
+    desk.expect("rqctl rehearse --strict m.sql", 8, "/foreign-keys/off/");
 
     write("-- +goose Up", "BEGIN; DROP TABLE plain; COMMIT");
     let strict = "echo 'CREATE TABLE plain (a)' | rqctl rehearse --strict - m.sql";
@@ -251,5 +252,24 @@ fn the_copy_has_the_apply_rules_of_the_cluster() {
         desk.connect(&node);
         desk.expect("rqctl rehearse --strict m.sql", code, "");
         desk.expect("rqctl load m.sql", code, "");
+    }
+}
+
+#[test]
+fn a_strict_rehearsal_fails_if_a_tool_hides_the_error_of_its_only_write() {
+    let (_node, desk) = library();
+    for (sql, code) in [
+        ("CREATE UNIQUE INDEX one ON author (id > 0)", 3),
+        ("BEGIN; INSERT INTO author VALUES (1, 0); COMMIT", 3),
+        ("ALTER TABLE missing ADD a", 3),
+        ("CREATE TABLE author (a)", 0),
+        ("ALTER TABLE author ADD name", 0),
+        ("ALTER TABLE author DROP COLUMN missing", 0),
+        ("DROP INDEX missing", 0),
+        ("SELECT * FROM missing", 0),
+    ] {
+        fs::write(desk.path("tool.sh"), format!("rqsh --yes -c '{sql}'\nexit 0\n")).unwrap();
+        let text = if code == 0 { "SQL error: " } else { "changed nothing after this SQL error" };
+        desk.expect("rqctl rehearse --strict -- sh tool.sh", code, text);
     }
 }

@@ -27,6 +27,11 @@ pub(crate) fn suites() -> Vec<Suite> {
             run: alembic,
         },
         Suite { name: "libsql::undo_of_goose", need: || need_go("libsql_go"), run: goose },
+        Suite {
+            name: "libsql::rehearsal_of_go_tools",
+            need: || need_go("libsql_go"),
+            run: rehearsal_of_go_tools,
+        },
     ]
 }
 
@@ -96,6 +101,45 @@ fn goose() {
         tool(Command::new(place("libsql_go").join("scenario")).arg(directory).args(arguments))
             .unwrap();
     });
+}
+
+/// The rehearsal of a file predicts whether its real tool loses rows, and its advice saves them.
+fn rehearsal_of_go_tools() {
+    let tidy = "PRAGMA foreign_keys = OFF;\nCREATE TABLE kept AS SELECT * FROM author;\n\
+        DELETE FROM author;\nINSERT INTO author SELECT * FROM kept;\nDROP TABLE kept;\n";
+    let block = format!("-- +goose StatementBegin\n{tidy}-- +goose StatementEnd\n");
+    let opt_out = "-- +goose NO TRANSACTION\n-- +goose Up";
+    for (name, header, sql, loses_rows) in [
+        ("goose", "-- +goose Up", tidy, true),
+        ("goose", opt_out, tidy, true),
+        ("goose", opt_out, &block, false),
+        ("sql-migrate", "-- +migrate Up", tidy, true),
+        ("sql-migrate", "-- +migrate Up notransaction", tidy, true),
+    ] {
+        let (server, directory) = (Node::start(), TempDir::new().unwrap());
+        server.execute(
+            r#"["CREATE TABLE author (id INTEGER PRIMARY KEY)", "INSERT INTO author VALUES (1)",
+                "CREATE TABLE book (author REFERENCES author ON DELETE CASCADE)", "INSERT INTO book VALUES (1)"]"#,
+        );
+        fs::write(directory.path().join("1_tidy.sql"), format!("{header}\n{sql}")).unwrap();
+        let program = place("libsql_go").join("scenario").display().to_string();
+        let rehearse = |arguments: &[&str]| {
+            let mut rqctl = Command::new(binaries::rqctl());
+            rqctl.args(["rehearse", "--strict", "--host", server.http_addr(), "--rqd"]);
+            rqctl.arg(binaries::rqd()).args(arguments).current_dir(&directory).output().unwrap()
+        };
+
+        let imitated = rehearse(&["1_tidy.sql"]);
+        let advises = String::from_utf8_lossy(&imitated.stdout).contains("{url}/foreign-keys/off/");
+        assert_eq!((!imitated.status.success(), advises), (loses_rows, loses_rows), "{imitated:?}");
+        let advised = rehearse(&["--", &program, ".", "{url}/foreign-keys/off/", "{token}", name]);
+        assert!(advised.status.success(), "{advised:?}");
+
+        let url = format!("http://{}", server.http_addr());
+        tool(Command::new(&program).args([".", &url, "app:secret", name]).current_dir(&directory))
+            .unwrap();
+        assert_eq!(server.value("SELECT count(*) = 0 FROM book"), u8::from(loses_rows), "{header}");
+    }
 }
 
 /// `migrate` receives a directory, and as arguments the URL, a token and the stage.

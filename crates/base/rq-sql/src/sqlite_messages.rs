@@ -39,6 +39,21 @@ pub fn is_name_taken(message: &str) -> bool {
     message.contains("already exists")
 }
 
+/// Whether a statement has failed to add a table, index, view, trigger or column that exists.
+pub fn is_already_added(message: &str) -> bool {
+    is_name_taken(message)
+        || message.starts_with("duplicate column name: ")
+        || message.starts_with("there is already a")
+}
+
+/// Whether a statement has named a table, index, view, trigger or column that does not exist.
+pub fn is_missing_object(message: &str) -> bool {
+    let kinds = ["table", "index", "view", "trigger", "column"];
+    message
+        .strip_prefix("no such ")
+        .is_some_and(|rest| kinds.iter().any(|kind| rest.starts_with(kind)))
+}
+
 /// Whether only SQLite may create an object with the name of a new one.
 pub fn is_reserved_name(message: &str) -> bool {
     message.contains("reserved for internal use")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pressly/goose/v3"
+	sqlmigrate "github.com/rubenv/sql-migrate"
 	_ "github.com/tursodatabase/libsql-client-go/libsql"
 )
 
@@ -22,6 +23,10 @@ func main() {
 	db := must(sql.Open("libsql", os.Args[2]+"?authToken="+url.QueryEscape(os.Args[3])))
 	check(db.Ping())
 	check(goose.SetDialect("turso"))
+	if len(os.Args) > 4 && os.Args[4] == "sql-migrate" {
+		must(sqlmigrate.Exec(db, "sqlite3", sqlmigrate.FileMigrationSource{Dir: os.Args[1]}, sqlmigrate.Up))
+		return
+	}
 	if len(os.Args) > 4 {
 		check(goose.Up(db, os.Args[1]))
 		return

@@ -60,6 +60,8 @@ pub struct UpSection {
     pub line: usize,
     /// Whether the tool encloses the section in a transaction.
     pub has_transaction: bool,
+    /// Whether the tool sends the section as one text, as dbmate does.
+    pub is_sent_whole: bool,
 }
 
 /// The part of the script that is being read.
@@ -272,7 +274,11 @@ impl<R: Read> UpSections<R> {
                 self.section = Section::Up;
                 let opts_out = std::mem::take(&mut self.has_pending_opt_out)
                     || Annotation::disables_transaction(comment);
-                self.up_sections.push(UpSection { line: self.line, has_transaction: !opts_out });
+                self.up_sections.push(UpSection {
+                    line: self.line,
+                    has_transaction: !opts_out,
+                    is_sent_whole: !comment.contains('+'),
+                });
                 Ok(true)
             }
             (Annotation::NoTransaction, Section::Up) => {

@@ -145,6 +145,7 @@ impl Shapes {
             tracing::debug!(
                 component = "db",
                 code = LoggedError::code(error.kind),
+                statement = abbreviate(&shape.sql),
                 "{}, in: {}",
                 LoggedError(&error.message),
                 abbreviate(&shape.sql)

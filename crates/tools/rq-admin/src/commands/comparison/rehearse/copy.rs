@@ -14,7 +14,11 @@ use rq_api::{
     results::StatementResult,
 };
 use rq_client::{Client, Request, Statement};
-use rq_sql::messages::LoggedError;
+use rq_sql::{
+    messages::LoggedError,
+    sqlite_messages,
+    token::{Token, tokens},
+};
 use rq_terminal::failure::{Exit, Failure};
 use rq_text::older_releases;
 use serde_json::Value;
@@ -127,6 +131,8 @@ pub(super) struct SqlErrors {
     pub(super) messages: Vec<String>,
     /// The codes of all errors; see [`LoggedError::code`].
     pub(super) codes: BTreeSet<String>,
+    /// The last error of a write, other than those that an idempotent migration expects.
+    pub(super) failed_write: Option<String>,
 }
 
 /// Reads the errors that the node has logged so far.
@@ -135,6 +141,7 @@ pub(super) async fn sql_errors(node: &mut TemporaryNode) -> Result<SqlErrors, Fa
     node.client.query(&[marker], &Params::default()).await?;
     let mut errors = Vec::<String>::new();
     let mut codes = BTreeSet::new();
+    let mut failed_write = None;
     while let Ok(Some(line)) = tokio::time::timeout(LOG_TIMEOUT, node.next_log_line()).await {
         let event: Value = serde_json::from_str(&line).unwrap_or_default();
         let message = event["message"].as_str().unwrap_or_default();
@@ -146,10 +153,31 @@ pub(super) async fn sql_errors(node: &mut TemporaryNode) -> Result<SqlErrors, Fa
         // libSQL's protocol logs an error a second time, without the statement.
         if errors.last().is_none_or(|last| !last.starts_with(error)) {
             errors.push(error.to_owned());
+            if is_failed_write(error, event["fields"]["statement"].as_str()) {
+                failed_write = Some(error.to_owned());
+            }
         }
     }
     let messages = errors.split_off(errors.len().saturating_sub(ERRORS_MAX));
-    Ok(SqlErrors { messages, codes })
+    Ok(SqlErrors { messages, codes, failed_write })
+}
+
+/// Whether an error has kept a change from being made. `statement` is the start of its statement.
+fn is_failed_write(error: &str, statement: Option<&str>) -> bool {
+    // A failed commit is logged without a statement.
+    let Some(statement) = statement else { return sqlite_messages::is_constraint_violation(error) };
+    let has_word = |words: &[&str]| {
+        tokens(statement).any(|token| words.iter().any(|word| token.is_word(word)))
+    };
+    let Some(verb) = tokens(statement).find(Token::is_significant) else { return false };
+
+    // An idempotent migration finds that it has already added or removed an object.
+    if verb.is_word("CREATE") || verb.is_word("ALTER") || verb.is_word("DROP") {
+        let removes = !verb.is_word("CREATE") && has_word(&["DROP", "RENAME"]);
+        let is_removed = removes && sqlite_messages::is_missing_object(error);
+        return !is_removed && !sqlite_messages::is_already_added(error);
+    }
+    !verb.is_word("SELECT") && has_word(&["INSERT", "REPLACE", "UPDATE", "DELETE", "COMMIT"])
 }
 
 /// The code of the event that has logged `error`.

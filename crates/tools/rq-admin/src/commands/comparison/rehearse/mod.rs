@@ -144,6 +144,7 @@ async fn observe(
         cluster_change,
         has_used_copy,
         sql_errors: errors.messages,
+        failed_write: errors.failed_write,
         advice: long_writes::batch_advice(&node.client, longest_wait).await,
     };
     if is_tool {

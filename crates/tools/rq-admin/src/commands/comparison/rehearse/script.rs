@@ -1,8 +1,9 @@
 //! Runs a script on the copy: as `load` would, or as goose, dbmate and sql-migrate would.
 //!
-//! Those tools send each Up section statement by statement, in a transaction of a default libSQL
-//! session. Such a session enforces foreign keys even without `-fk`, and the transaction makes
-//! `PRAGMA foreign_keys` ineffective. So the same file can delete rows that `load` would keep.
+//! Those tools run each Up section in a transaction of a default libSQL session. Such a session
+//! enforces foreign keys even without `-fk`, and the transaction makes `PRAGMA foreign_keys`
+//! ineffective. If a file of goose or sql-migrate opts out of the transaction, each statement gets a
+//! new session, which has forgotten that PRAGMA. So the same file can delete rows that `load` keeps.
 
 use std::{
     fs::{self, File},
@@ -101,17 +102,43 @@ impl SavedScript {
         let lines: Vec<_> = text.split_inclusive('\n').collect();
         for (position, section) in self.sections.iter().enumerate() {
             let end = self.sections.get(position + 1).map_or(lines.len(), |next| next.line - 1);
-            let sql = lines.get(section.line - 1..end).unwrap_or_default().concat();
-            let spans = statements(&sql).filter(|span| !span.is_empty);
-            let mut texts: Vec<_> = spans.map(|span| span.text).collect();
-            if section.has_transaction {
-                texts.insert(0, "BEGIN");
-                texts.push("COMMIT");
+            let lines = lines.get(section.line - 1..end).unwrap_or_default();
+            let parts = if section.has_transaction || section.is_sent_whole {
+                vec![lines.concat()]
+            } else {
+                separately_sent_parts(lines)
+            };
+            for sql in &parts {
+                let spans = statements(sql).filter(|span| !span.is_empty);
+                let mut texts: Vec<_> = spans.map(|span| span.text).collect();
+                if section.has_transaction {
+                    texts.insert(0, "BEGIN");
+                    texts.push("COMMIT");
+                }
+                run_in_session(&context.without_default_timeout(client), &texts).await?;
             }
-            run_in_session(&context.without_default_timeout(client), &texts).await?;
         }
         Ok(())
     }
+}
+
+/// Splits a section as goose and sql-migrate do: after each line that ends with a semicolon, except
+/// between `StatementBegin` and `StatementEnd`. The saved script has a semicolon for the latter.
+fn separately_sent_parts(lines: &[&str]) -> Vec<String> {
+    let (mut parts, mut part) = (Vec::new(), String::new());
+    let mut is_in_block = false;
+    for line in lines {
+        part += line;
+        let (code, comment) = line.split_once("--").unwrap_or((line, ""));
+        is_in_block |= comment.trim_end().to_ascii_lowercase().ends_with("statementbegin");
+        let is_end = if is_in_block { code.trim() == ";" } else { code.trim_end().ends_with(';') };
+        if is_end {
+            parts.push(std::mem::take(&mut part));
+            is_in_block = false;
+        }
+    }
+    parts.push(part);
+    parts
 }
 
 /// Sends each statement in a request of its own, until one fails.

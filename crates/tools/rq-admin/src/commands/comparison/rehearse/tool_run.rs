@@ -20,9 +20,10 @@ use crate::{
 };
 
 /// The line that follows the findings of this run.
-pub(super) const EXPLANATION: &str = "Unlike rqctl load, goose, dbmate and sql-migrate enforce \
-    foreign keys, and run a file in one transaction, where PRAGMA foreign_keys has no effect. To opt \
-    out, add `-- +goose NO TRANSACTION`, or `transaction:false` or `notransaction` to the Up comment";
+pub(super) const EXPLANATION: &str = "Unlike rqctl load, a migration tool enforces foreign keys, \
+    and PRAGMA foreign_keys has no effect there, with or without the tool's transaction. To turn them \
+    off, end the tool's URL with /foreign-keys/off/, and rehearse the tool itself with the URL \
+    {url}/foreign-keys/off/: rqctl rehearse --strict -- COMMAND";
 
 /// The result of the second run.
 pub(super) enum ToolRun {

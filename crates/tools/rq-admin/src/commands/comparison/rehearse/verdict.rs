@@ -37,6 +37,8 @@ pub(super) struct Observations {
     pub(super) has_used_copy: bool,
     /// The last errors that the copy has returned to a tool.
     pub(super) sql_errors: Vec<String>,
+    /// See [`super::copy::SqlErrors::failed_write`].
+    pub(super) failed_write: Option<String>,
     pub(super) cluster_change: Option<ClusterChange>,
 }
 
@@ -149,6 +151,16 @@ impl Rehearsal {
         }
         if self.has_missed_copy(args) {
             reasons.push(NOT_REACHED.to_owned());
+        }
+        if let Some(error) = &self.observed.failed_write
+            && args.strict
+            && reasons.is_empty()
+            && self.difference.is_empty()
+        {
+            reasons.push(format!(
+                "the command succeeded, but changed nothing after this SQL error: {error}; correct \
+                 the migration or the data"
+            ));
         }
         if args.expect_change && reasons.is_empty() && self.difference.is_empty() {
             reasons.push(NOT_CHANGED.to_owned());
