@@ -269,6 +269,8 @@ pub(crate) enum LargeOperation {
     Update,
     /// DROP TABLE, beside sqlite3.
     DropTable,
+    /// Each kind of schema change, beside sqlite3.
+    Schema,
     /// `rqctl restore run --table` of a small table in a large database.
     RestoreTable,
     /// The same restore among 200 and 2,000 tables.

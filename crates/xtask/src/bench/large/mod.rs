@@ -41,6 +41,27 @@ const SMALL_TABLES: &str = "CREATE TABLE probe (n); INSERT INTO probe VALUES (0)
 const UPDATE: &str = "UPDATE t SET status = 'paid'";
 const DROP_TABLE: &str = "DROP TABLE t";
 
+/// The schema changes that `sqlite3` knows too, with their names.
+const SCHEMA_CHANGES: [(&str, &str); 6] = [
+    ("`ADD COLUMN`", "ALTER TABLE t ADD added NOT NULL DEFAULT 0"),
+    ("`ADD COLUMN` with `CHECK`", "ALTER TABLE t ADD added DEFAULT 0 CHECK (added >= 0)"),
+    ("`CREATE INDEX`", "CREATE INDEX by_total ON t (total)"),
+    ("`DROP INDEX`", "DROP INDEX by_customer"),
+    ("`DROP COLUMN`", "ALTER TABLE t DROP COLUMN status"),
+    (
+        "A table rebuild",
+        "BEGIN; CREATE TABLE u (id INTEGER PRIMARY KEY, customer, status, total, note);
+         INSERT INTO u SELECT * FROM t; DROP TABLE t; ALTER TABLE u RENAME TO t;
+         CREATE INDEX by_customer ON t (customer); COMMIT",
+    ),
+];
+
+/// The schema changes that Debian's `sqlite3` does not know.
+const NEWER_SCHEMA_CHANGES: [(&str, &str); 2] = [
+    ("`SET NOT NULL`", "ALTER TABLE t ALTER status SET NOT NULL"),
+    ("`ALTER COLUMN … TO`", "ALTER TABLE t ALTER COLUMN status TO status TEXT DEFAULT 'new'"),
+];
+
 /// A SQLite file that operations start from.
 struct Source {
     /// The size, as the table shows it.
@@ -94,6 +115,16 @@ fn run_operation(
         LargeOperation::Rehearse => vec![("`rehearse` of `ADD COLUMN`", operations.rehearse()?)],
         LargeOperation::Update => with_baseline("`UPDATE` of all rows", UPDATE)?,
         LargeOperation::DropTable => with_baseline("`DROP TABLE`", DROP_TABLE)?,
+        LargeOperation::Schema => {
+            let mut results = Vec::new();
+            for (name, sql) in SCHEMA_CHANGES {
+                results.extend(with_baseline(name, sql)?);
+            }
+            for (name, sql) in NEWER_SCHEMA_CHANGES {
+                results.push((name, operations.write(sql)?));
+            }
+            results
+        }
         LargeOperation::RestoreTable | LargeOperation::ManyTables => {
             vec![("`restore run --table`, 100 rows", operations.restore_table()?)]
         }
