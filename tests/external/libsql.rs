@@ -60,6 +60,8 @@ pub(crate) fn suites() -> Vec<Suite> {
         javascript("libsql::mikro_orm_migration", mikro_orm_migration),
         javascript("libsql::manual_retries", manual_retries),
         javascript("libsql::cluster_from_init", cluster_from_init),
+        javascript("libsql::orders_in_javascript", orders_in_javascript),
+        python("libsql::orders_in_python", orders_in_python),
         python("libsql::python", || run_across_a_failover(&mut python_script("driver.py"))),
         python("libsql::rehearsal_of_alembic", rehearsal_of_alembic),
         python("libsql::sqlalchemy", || run_across_a_failover(&mut python_script("orm.py"))),
@@ -191,6 +193,39 @@ fn try_concurrent_writers(mut application: Command) -> bool {
     true
 }
 
+fn orders_in_javascript() {
+    let directory = javascript_directory("prisma-orders.ts");
+    let script = |file| {
+        let mut command = Command::new(node());
+        command.arg(file).current_dir(&directory);
+        command
+    };
+    several_transactions(&mut script("prisma-orders.ts"), &[]);
+    for recipe in ["client", "drizzle", "kysely", "knex", "typeorm"] {
+        several_transactions(&mut script("recipe-orders.ts"), &[recipe]);
+    }
+}
+
+fn orders_in_python() {
+    for recipe in ["driver", "sqlalchemy", "flask", "asyncio"] {
+        several_transactions(&mut python_script("orders.py"), &[recipe]);
+    }
+}
+
+/// The application runs the orders 0 to 23, several at once. Each inserts the note `order NUMBER`
+/// twice in one transaction, and rolls back if its number is a multiple of 3.
+fn several_transactions(application: &mut Command, recipe: &[&str]) {
+    let server = Node::builder().flags(["-limit-lock-wait=5m"]).start();
+    server.execute(r#"["CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL)"]"#);
+    let output = connect(application, server.http_addr(), "").args(recipe).output().unwrap();
+    assert!(output.status.success(), "{recipe:?}: {}", String::from_utf8_lossy(&output.stderr));
+
+    let committed = (0..24).filter(|number| number % 3 != 0);
+    let expected: Vec<_> = committed.map(|number| json!([number, 2])).collect();
+    let orders = "SELECT 0 + substr(text, 7), count(*) FROM notes GROUP BY 1 ORDER BY 1";
+    assert_eq!(server.rows(orders), expected, "{recipe:?}");
+}
+
 /// A migration that rebuilds a parent table keeps the rows of its child.
 fn mikro_orm_migration() {
     let server = Node::start();
@@ -310,7 +345,10 @@ fn gorm_recipe() {
     let mut build = Command::new("go");
     build.args(["build", "-o"]).arg(&program).arg("./gorm").env("CGO_ENABLED", "0");
     tool(build.current_dir(source("libsql_go"))).unwrap();
-    run_across_a_failover(&mut Command::new(program));
+    run_across_a_failover(&mut Command::new(&program));
+    for library in ["gorm", "sql"] {
+        several_transactions(&mut Command::new(&program), &[library]);
+    }
 }
 
 fn drizzle_push() {
@@ -382,7 +420,9 @@ fn rust_application() {
     copy("libsql_rust", &["Cargo.toml", "src/main.rs"]);
     // Build first, so that the cluster does not run during the build.
     tool(&mut cargo("build")).unwrap();
-    run_across_a_failover(&mut Command::new(place("libsql_rust").join("target/debug/scenario")));
+    let program = place("libsql_rust").join("target/debug/scenario");
+    run_across_a_failover(&mut Command::new(&program));
+    several_transactions(Command::new(&program).env("ORDERS", "1"), &[]);
     run_example("rust", "new_remote", &place("libsql_rust").join("src/main.rs"), &mut cargo("run"));
 }
 

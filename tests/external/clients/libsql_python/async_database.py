@@ -6,7 +6,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 from database import connect
 
 engine = create_async_engine(
-    "sqlite+aiosqlite://",
+    "sqlite+aiosqlite:///rq",
     async_creator=lambda: aiosqlite.Connection(connect, iter_chunk_size=64),
     poolclass=NullPool,
 )

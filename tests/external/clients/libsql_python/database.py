@@ -13,4 +13,4 @@ def connect() -> turso.Connection:
     return turso.connect(os.environ["DATABASE_URL"], auth_token=os.getenv("DATABASE_AUTH_TOKEN"))
 
 
-engine = create_engine("sqlite://", module=turso, creator=connect, poolclass=NullPool)
+engine = create_engine("sqlite:///rq", module=turso, creator=connect, poolclass=NullPool)

@@ -31,6 +31,10 @@ type Card struct {
 func main() {
 	db, err := connect()
 	check(err)
+	if len(os.Args) > 3 {
+		runOrders(db, os.Args[3])
+		return
+	}
 	check(db.AutoMigrate(&Account{}, &Card{}))
 	card := Card{Key: []byte{0, 255}, Expires: time.Date(2031, 5, 1, 12, 30, 0, 0, time.UTC)}
 	check(db.Create([]Account{{Owner: "Ada", Balance: 100, Cards: []Card{card}}, {Owner: "Grace", Balance: 100}}).Error)

@@ -4,7 +4,7 @@
 use std::{env, error::Error, io};
 
 use hyper::client::HttpConnector;
-use libsql::{Builder, Connection, TransactionBehavior, Value, named_params};
+use libsql::{Builder, Connection, Database, TransactionBehavior, Value, named_params};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
@@ -14,6 +14,9 @@ const ADD: &str = "UPDATE accounts SET balance = balance + :amount WHERE id = :i
 async fn main() -> Result {
     let [_, url, token] = env::args().collect::<Vec<_>>().try_into().expect("a URL and a token");
     let database = Builder::new_remote(url, token).connector(HttpConnector::new()).build().await?;
+    if env::var_os("ORDERS").is_some() {
+        return run_orders(&database).await;
+    }
     let connection = database.connect()?;
     open_accounts(&connection).await?;
     read_values(&connection).await?;
@@ -32,6 +35,26 @@ async fn main() -> Result {
     assert!(!transfer.is_autocommit());
     transfer.commit().await?;
     assert_eq!(balances(&connection).await?, [70, 130]);
+    Ok(())
+}
+
+/// Runs 24 transactions at once. Every third rolls back; see `several_transactions` in `libsql.rs`.
+async fn run_orders(database: &Database) -> Result {
+    let mut orders = tokio::task::JoinSet::new();
+    for number in 0..24 {
+        let connection = database.connect()?;
+        orders.spawn(async move {
+            let order = connection.transaction().await?;
+            for _ in 0..2 {
+                let text = format!("order {number}");
+                order.execute("INSERT INTO notes (text) VALUES (?)", [text]).await?;
+            }
+            if number % 3 == 0 { order.rollback().await } else { order.commit().await }
+        });
+    }
+    for result in orders.join_all().await {
+        result?;
+    }
     Ok(())
 }
 

@@ -232,7 +232,7 @@ impl WriteLock {
             };
             tokio::time::sleep(left).await;
         }
-        std::future::pending().await
+        std::future::pending::<()>().await;
     }
 
     /// Whether a transaction waits for the lock.
