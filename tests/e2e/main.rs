@@ -12,6 +12,9 @@
 /// The HTTP contract, as scripts in `http/`.
 mod http;
 
+/// Messages whose wording the last release relies on.
+mod released_phrases;
+
 /// SQL behaves as in plain SQLite; the cases are in `like_sqlite/`.
 mod like_sqlite;
 
@@ -194,9 +197,11 @@ mod transaction_tools;
 mod migration_files;
 
 /// The free pages of the database.
+mod forming;
 mod free_pages;
 
 /// The statistics of the query planner.
+mod stalls;
 mod statistics;
 
 /// `/metrics`, the alert rules and the dashboard.

@@ -14,6 +14,8 @@
 //! 4. `destination` uploads the chunks. The backup becomes visible only if all of them were read correctly and this
 //!    node is still the leader; otherwise the upload is aborted.
 //! 5. If configured, the backup is read back and compared, and older ones are deleted.
+//!
+//! While the node reports damage, each backup overwrites one extra file instead, and nothing is deleted.
 
 mod config;
 
@@ -26,6 +28,7 @@ mod backups;
 mod error;
 mod foreign;
 mod keep;
+mod neighbors;
 mod newest;
 mod order;
 mod restore;
@@ -38,6 +41,7 @@ pub use error::{ConfigError, Error};
 pub use foreign::ForeignBackup;
 pub use keep::{Keep, PIN_SUFFIX, RetentionCandidate, is_in_future};
 pub use name::time as time_in_name;
+pub use neighbors::{DirectoryEntry, VERIFIED_SUFFIX, ignored_wal_warning, later_files_warning};
 pub use newest::{
     SCHEMA_PROBE_BYTES, has_empty_schema, preserved_name, restore_objection, split_preserved_name,
 };

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use rq_sql::sqlite_messages::missing_function;
 use rq_sql::{
     quote_identifier,
     schema::{ObjectKind, SchemaObject},
@@ -9,10 +10,7 @@ use rq_sql::{
 };
 use rusqlite::{Connection, config::DbConfig, functions::FunctionFlags, types::Null};
 
-use crate::{
-    copy::missing::{add_placeholder_collation, missing_function},
-    error::SqliteError,
-};
+use crate::{copy::missing::add_placeholder_collation, error::SqliteError};
 
 /// How many objects should share a model. SQLite scans the whole schema for each object that it
 /// creates, so the time to build a model grows with the square of its size.
@@ -88,11 +86,22 @@ impl SchemaModel {
             .into_iter()
             .filter(|object| object.kind != ObjectKind::Trigger || is_instead_of(&object.sql))
             .collect();
-        // A virtual table creates its own shadow tables.
+        // A virtual table creates its own shadow tables, so it comes first.
         schema.sort_by_key(|object| (!object.sql.starts_with("CREATE VIRTUAL"), object.kind));
+        let mut postponed: Vec<&SchemaObject> = Vec::new();
         for object in schema {
+            if postponed.iter().any(|index| is_fts4_shadow(&object.name, &index.name)) {
+                continue;
+            }
             // If an object cannot be created, the checks of its dependents fail.
-            drop(model.execute(&object.sql));
+            if model.execute(&object.sql).is_err() && object.sql.starts_with("CREATE VIRTUAL") {
+                postponed.push(object);
+            }
+        }
+
+        // An FTS4 index without columns of its own reads them from its content table or view.
+        for index in postponed {
+            drop(model.execute(&index.sql));
         }
         Ok(model)
     }
@@ -198,6 +207,11 @@ impl SchemaModel {
     }
 }
 
+fn is_fts4_shadow(table: &str, index: &str) -> bool {
+    let suffix = table.strip_prefix(index);
+    suffix.is_some_and(|suffix| ["_segments", "_segdir", "_docsize", "_stat"].contains(&suffix))
+}
+
 fn is_instead_of(trigger: &str) -> bool {
     tokens(trigger).take_while(|token| !token.is_word("ON")).any(|token| token.is_word("INSTEAD"))
 }
@@ -235,6 +249,9 @@ mod tests {
             assert!(needed.len() < 10, "{} needs {needed:?}", object.name);
             let partial = SchemaModel::new(needed).unwrap();
             assert_eq!(partial.check(object), whole.check(object), "{}", object.name);
+            if ["search", "outer_view", "chained"].contains(&object.name.as_str()) {
+                assert_eq!(whole.check(object), [Ok(()), Ok(())], "{}", object.name);
+            }
         }
     }
 }

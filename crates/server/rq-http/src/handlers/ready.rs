@@ -19,7 +19,11 @@ pub(crate) async fn ready(call: &HttpCall<'_>) -> Reply {
     let readiness = examine(call).await;
     let status =
         StatusCode::from_u16(readiness.status()).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
-    Reply::text(status, readiness.body())
+    let mut reply = Reply::text(status, readiness.body());
+    if call.service.slot.get().is_some_and(|node| node.removed_at_ms().is_some()) {
+        reply.overrides.get_or_insert_default().insert(rq_api::headers::REMOVED, 1.into());
+    }
+    reply
 }
 
 async fn examine(call: &HttpCall<'_>) -> Readiness {
@@ -36,11 +40,11 @@ async fn examine(call: &HttpCall<'_>) -> Readiness {
     let Some(leader) = node.leader() else { return Readiness::NoLeader };
     if leader.id != node.id() {
         match node.contact_leader(call.timeout(), call.retries()).await {
-            Ok(contact) => {
-                if let Err(error) = contact.reached {
-                    return Readiness::LeaderNotContactable { error: error.text };
-                }
-            }
+            Ok(contact) => match contact.reached {
+                Ok(leader) if leader.lacks_initial_database => return Readiness::StoreNotReady,
+                Ok(_) => {}
+                Err(error) => return Readiness::LeaderNotContactable { error: error.text },
+            },
             Err(Error::LeaderNotFound) => return Readiness::NoLeader,
             Err(error) => return Readiness::LeaderNotContactable { error: error.to_string() },
         }

@@ -34,6 +34,11 @@ impl Node {
         }
     }
 
+    /// Whether this node reports that its database is damaged. Its backups must then displace no others.
+    pub fn reports_damage(&self) -> bool {
+        self.inner().state.progress.damage.is_reported()
+    }
+
     /// Like [`Self::backup`], but reads nothing yet. The result can be written only as
     /// [`Content::Extract`](crate::Content::Extract).
     ///
@@ -46,7 +51,6 @@ impl Node {
     ) -> Result<Backup, CopyError> {
         let own = own || self.is_stalled_leader(timeout).await?;
         let inner = self.inner();
-        inner.check_has_initial_database()?;
         let prepared = inner.serving.reads.prepare_copy(own, timeout).await;
         prepared.map_err(|error| inner.serving.transactions.explain_timeout(error))?;
         inner.serving.reads.state.copier.unread_backup().await

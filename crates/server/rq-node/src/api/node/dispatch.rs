@@ -131,7 +131,7 @@ fn malformed_request(reason: &str) -> Error {
     if reason == Envelope::UNKNOWN_OPERATION {
         Error::UnknownCall(message)
     } else {
-        Error::Request(message)
+        Error::internal(message)
     }
 }
 
@@ -373,7 +373,10 @@ impl Node {
             RpcRequest::Barrier(()) => {
                 inner.replication.consensus.barrier().await.map(|_| RpcResponse::Done(()))
             }
-            RpcRequest::ReadIndex(()) => inner.read_index().await.map(RpcResponse::Index),
+            RpcRequest::ReadIndex(()) => {
+                inner.state.progress.check_has_initial_database()?;
+                inner.read_index().await.map(RpcResponse::Index)
+            }
             RpcRequest::Reach(query) => Ok(reads.passing.report(query.index).await.into()),
             RpcRequest::Interrupt(query) => Ok(interrupt(reads, query.index).await.into()),
             RpcRequest::Join(newcomer) => {
@@ -440,7 +443,7 @@ impl Inner {
     async fn read_changes(&self, wanted: Wanted) -> Result<RpcResponse, Error> {
         let changes = Arc::clone(&self.state.changes);
         let read = tokio::task::spawn_blocking(move || changes.excerpt(wanted)).await;
-        let failed = |error| Error::Request(format!("reading changes: {error}"));
+        let failed = |error| Error::internal(format!("reading changes: {error}"));
         read.map_err(|_| Error::ShuttingDown)?.map(RpcResponse::Changes).map_err(failed)
     }
 

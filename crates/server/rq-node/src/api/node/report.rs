@@ -324,9 +324,11 @@ impl Inner {
             free_bytes: self.serving.writes.space.measure(),
             // Read after the measurement.
             disk_report: self.serving.writes.space.own_report(),
+            is_damaged: self.state.progress.damage.is_reported(),
             memory_bytes: Some(self.base.options.limits.memory_bytes),
             space,
             bootstraps: self.control.membership.candidates.is_candidate(),
+            lacks_initial_database: self.state.progress.lacks_initial_database(),
             recovered_from: self.serving.hosting.recovered_from(),
             refusal_codes: refusals
                 .iter()

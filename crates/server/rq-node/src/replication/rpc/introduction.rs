@@ -63,6 +63,7 @@ impl Newcomer {
 
 /// The identity and state that a node reports to other nodes.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
+#[expect(clippy::struct_excessive_bools, reason = "a message of independent facts")]
 pub(crate) struct Metadata {
     /// The node ID.
     #[prost(string, tag = "1")]
@@ -143,6 +144,9 @@ pub(crate) struct Metadata {
     /// The Raft IDs of the members at `membership_index`.
     #[prost(fixed64, repeated, tag = "28")]
     pub(crate) member_ids: Vec<u64>,
+    /// Whether the node waits for its new cluster to restore a backup.
+    #[prost(bool, tag = "29")]
+    pub(crate) lacks_initial_database: bool,
     /// The node's space, if it stores directories.
     #[prost(message, optional, tag = "35")]
     pub(crate) space: Option<SpaceReport>,
@@ -164,6 +168,9 @@ pub(crate) struct Metadata {
     /// The capacity of the node's disk.
     #[prost(message, optional, tag = "50")]
     pub(crate) disk_report: Option<DiskReport>,
+    /// Whether the node reports that its database is damaged.
+    #[prost(bool, tag = "51")]
+    pub(crate) is_damaged: bool,
 }
 
 impl Metadata {

@@ -363,7 +363,7 @@ impl Coordinator {
         caller: &Caller,
     ) -> Result<StepResult, SessionError> {
         let result = self.call(action, caller).await?;
-        Ok(result.ok_or_else(|| Error::Request("the leader returned no result".to_owned()))?)
+        Ok(result.ok_or_else(|| Error::internal("the leader returned no result"))?)
     }
 
     /// Calls the leader until `action` is done. A statement that has run is appended to the transcript.
@@ -458,7 +458,8 @@ impl Coordinator {
                 TransactionOutcome::NotCommitted(_)
                     if self.transactions.state.engine.parking.is_skipped(base + 1) =>
                 {
-                    Err(self.transactions.state.engine.parking.skip_error(base + 1).into())
+                    let error = self.transactions.state.engine.parking.skip_error(base + 1);
+                    Err(Error::of_entry(error).into())
                 }
                 TransactionOutcome::NotCommitted(_) => Ok(Reply::SendTranscript),
                 outcome => outcome.commit_result().map(|()| Reply::Committed(None)),

@@ -7,6 +7,7 @@
 
 pub(crate) mod batcher;
 mod claim;
+pub(crate) mod damage;
 mod disruptive;
 pub(crate) mod gate;
 pub(crate) mod holds;
@@ -26,6 +27,7 @@ use std::{
     time::Duration,
 };
 
+use rq_api::error::Code;
 use rq_sql::{
     Outcome, Statement,
     classify::{Kind, Target, kind},
@@ -65,8 +67,6 @@ pub(crate) struct Writes {
     pub(crate) kind: KindCache,
     /// Whether the cluster still waits for its initial database to be installed.
     pub(crate) awaits_initial_database: AtomicBool,
-    /// Whether this node is still looking for that database, among its peers or in a store.
-    pub(crate) fetches_initial_database: AtomicBool,
 
     pub(crate) shapes: Arc<Shapes>,
 
@@ -114,7 +114,10 @@ impl Writes {
                 accepted(self.batcher.propose_unless_changed(request, tag, mark).await?)?
             }
             Some(_) if tag.is_some() => {
-                return Err(Error::Refused("a tagged write must fit into one entry".to_owned()));
+                return Err(Error::Refused(
+                    Code::InvalidRequest,
+                    "a tagged write must fit into one entry".to_owned(),
+                ));
             }
             Some(parts) => self.propose_parts(&request, parts, timeout).await?,
             None => self.propose_one(request, tag, timeout).await?,
@@ -202,6 +205,7 @@ impl Writes {
             return Err(Error::LeaderNotFound);
         }
         Err(Error::Refused(
+            Code::NotImplemented,
             "interactive transactions, and writes by libSQL clients, need rq 0.2.0 or later on every member of the \
              cluster: finish the upgrade (rqctl status shows the versions)"
                 .to_owned(),
@@ -215,7 +219,7 @@ impl Writes {
                 Outcome::Rows(rows) => (rows.rows.len() as u64, None),
                 Outcome::Done { rows_affected, .. } => (rows_affected.unwrap_or_default(), None),
                 Outcome::Empty => (0, None),
-                Outcome::Error(error) => (0, Some(error.message.clone())),
+                Outcome::Error(error) => (0, Some(error.clone())),
             };
             self.base.metrics.execution_errors.add(error.is_some().into());
             self.shapes.count(
@@ -225,7 +229,8 @@ impl Writes {
         }
     }
 
-    /// Proposes a maintenance command. A VACUUM is refused if a voter has no space for it.
+    /// Proposes a maintenance command. A VACUUM is refused if a member reports damage, or if a
+    /// voter has no space for it.
     pub(crate) async fn maintain(
         &self,
         maintenance: Maintenance,
@@ -233,6 +238,10 @@ impl Writes {
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
         if matches!(maintenance, Maintenance::Vacuum { .. }) {
+            if let Some(node) = Box::pin(self.damaged_members()).await.first() {
+                let refusal = damage::refusal_to_compact("VACUUM", node);
+                return Err(Error::Request(Code::NotAuthorizedStatement, refusal));
+            }
             Box::pin(self.space.check_vacuum()).await?;
         }
         self.batcher.maintain(maintenance, tag, timeout).await
@@ -288,7 +297,7 @@ impl Writes {
             }
             last = Some(proposed);
         }
-        let mut proposed = last.ok_or_else(|| Error::Request("nothing to run".to_owned()))?;
+        let mut proposed = last.ok_or_else(|| Error::internal("nothing to run"))?;
         proposed.outcome.results = results.into_iter().flatten().collect();
         Ok(proposed)
     }

@@ -12,6 +12,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use rq_sql::{ErrorKind, Origin, SqlError};
 use rq_sqlite::{Skips, Writer};
 use rq_storage::{read_small, replace_small};
 use rq_sync::lock;
@@ -341,12 +342,18 @@ impl Parking {
     }
 
     /// The error of each request of a skipped entry.
-    pub(crate) fn skip_error(&self, index: u64) -> Error {
-        if lock(&self.state).skips.cancelled.contains(&index) {
-            Error::Cancelled
+    pub(crate) fn skip_error(&self, index: u64) -> SqlError {
+        let (kind, message) = if self.was_cancelled(index) {
+            (ErrorKind::Cancelled, Error::Cancelled.to_string())
         } else {
-            Error::Request(SKIPPED.to_owned())
-        }
+            (ErrorKind::Other, SKIPPED.to_owned())
+        };
+        SqlError { kind, message, origin: Origin::Write }
+    }
+
+    /// Whether an entry was skipped because a user has cancelled it.
+    pub(crate) fn was_cancelled(&self, index: u64) -> bool {
+        lock(&self.state).skips.cancelled.contains(&index)
     }
 
     /// The report for other nodes. It covers every applied index that was read before this call.

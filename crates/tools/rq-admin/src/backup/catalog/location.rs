@@ -11,10 +11,11 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
-use rq_blob::{AtomicFile, Blob, BlobStore, Error, UnknownData};
+use rq_backup::DirectoryEntry;
+use rq_blob::{AtomicFile, Blob, BlobStore, Error, UnknownData, timeout::bounded};
 use rq_terminal::failure::{Exit, Failure};
 
-use crate::backup::cloud;
+use crate::{backup::cloud, store_timeout};
 
 /// The maximum that is read of a manifest or another small file.
 const SMALL_BYTES_MAX: usize = 1 << 20;
@@ -47,7 +48,8 @@ impl File {
 
     /// Whether this is a local file that this user may not read.
     pub(super) fn is_forbidden(&self) -> bool {
-        let error = self.local_path().and_then(|path| fs::File::open(path).err());
+        let open = |path: &Path| fs::File::open(path).map(drop);
+        let error = self.local_path().and_then(|path| bounded(path, open).err());
         error.is_some_and(|error| error.kind() == ErrorKind::PermissionDenied)
     }
 
@@ -130,7 +132,9 @@ impl fmt::Display for File {
 /// # Errors
 /// The file cannot be written.
 pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
-    let written = AtomicFile::with_content(path, content).and_then(|file| {
+    let content = content.to_owned();
+    let written = bounded(path, move |path| {
+        let file = AtomicFile::with_content(path, &content)?;
         if let Ok(old) = path.metadata() {
             // In a sticky directory, only the owner can replace the file, so root must not take it
             // over. For other users, this fails.
@@ -147,16 +151,9 @@ pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Fail
 /// A local directory or a prefix in a bucket.
 pub(crate) struct Directory(BlobStore);
 
-/// A file in a directory listing.
-pub(crate) struct Entry {
-    pub(crate) name: String,
-    pub(crate) bytes: u64,
-    pub(crate) modified: Timestamp,
-}
-
 /// Whether a path or URL names a directory: it ends with `/`, or is an existing local directory.
 pub(crate) fn is_directory(path: &Path) -> bool {
-    cloud::bare(&path.to_string_lossy()).ends_with('/') || path.is_dir()
+    cloud::bare(&path.to_string_lossy()).ends_with('/') || store_timeout::is_dir(path)
 }
 
 impl Directory {
@@ -172,14 +169,9 @@ impl Directory {
     ///
     /// # Errors
     /// The directory cannot be read.
-    pub(crate) async fn entries(&self) -> Result<Vec<Entry>, Failure> {
+    pub(crate) async fn entries(&self) -> Result<Vec<DirectoryEntry>, Failure> {
         let blobs = self.0.list().await.map_err(|error| read_failure(&self.0, &error))?;
-        let entries = blobs.into_iter().map(|blob| Entry {
-            name: blob.name,
-            bytes: blob.bytes,
-            modified: timestamp(blob.modified),
-        });
-        Ok(entries.collect())
+        Ok(blobs.into_iter().map(DirectoryEntry::from).collect())
     }
 
     /// Finds a file that may hold data, in a directory without backups.
@@ -200,7 +192,10 @@ impl Directory {
             // A link needs no space, but some file systems have none, and another user's file
             // cannot be linked.
             Some((from, to)) => {
-                fs::hard_link(from, to).or_else(|_| fs::rename(from, to)).map_err(Error::file(to))
+                let from = from.to_owned();
+                let link =
+                    move |to: &Path| fs::hard_link(&from, to).or_else(|_| fs::rename(&from, to));
+                bounded(to, link).map_err(Error::file(to))
             }
             None => self.0.copy(from, to).await,
         };

@@ -14,7 +14,7 @@ use super::{
     location::{Directory, File},
     manifest::Manifest,
 };
-use crate::backup::cloud;
+use crate::{backup::cloud, store_timeout};
 
 /// Gives the backup at `path` another name, unless `new` continues it. Returns whether it did.
 ///
@@ -26,9 +26,6 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
     let (suffix, reason) = match BackupFile::find(path).await {
         // Replacing a hard link leaves the backup under its own name.
         Ok(old) if old.path != location => return Ok(false),
-        Ok(old) if new.cluster.is_some() && has_unknown_origin(&old) => {
-            (".unknown".to_owned(), "has no usable manifest")
-        }
         Ok(old) => match reason_to_preserve(&old, new) {
             Some(found) => found,
             None => return Ok(false),
@@ -57,13 +54,35 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
 fn has_unknown_origin(old: &BackupFile) -> bool {
     let lacks_manifest = old.manifest.as_ref().is_err_and(|problem| !problem.is_damaged());
     // A job that removes its manifest after every run must not fill the disk with kept files.
-    let is_first = !Path::new(&format!("{}.unknown", old.path)).exists();
-    lacks_manifest && old.bytes > 0 && !old.is_empty && Path::new(&old.path).is_file() && is_first
+    let is_first = store_timeout::is_missing(Path::new(&format!("{}.unknown", old.path)));
+    lacks_manifest
+        && old.bytes > 0
+        && !old.is_empty
+        && store_timeout::is_file(Path::new(&old.path))
+        && is_first
 }
 
 /// The suffix for the name of a backup that must be kept, and the reason.
 fn reason_to_preserve(old: &BackupFile, new: &Manifest) -> Option<(String, &'static str)> {
-    let manifest = old.manifest.as_ref().ok().filter(|_| !old.is_empty)?;
+    if new.cluster.is_some() && has_unknown_origin(old) {
+        return Some((".unknown".to_owned(), "has no usable manifest"));
+    }
+    if old.is_empty {
+        return None;
+    }
+    let manifest = old.manifest.as_ref().ok();
+    if let Some(reason) = manifest.and_then(|manifest| reason_in_log_position(manifest, new)) {
+        return Some(reason);
+    }
+    let is_marked = manifest.is_some_and(|manifest| manifest.damaged);
+    if new.damaged && !is_marked && old.bytes > 0 {
+        return Some((".before-damage".to_owned(), "is from before the report of damage"));
+    }
+    None
+}
+
+/// Like [`reason_to_preserve`], if the new backup does not continue the log of the old one.
+fn reason_in_log_position(manifest: &Manifest, new: &Manifest) -> Option<(String, &'static str)> {
     let cluster = manifest.cluster.as_deref()?;
     if manifest.cluster != new.cluster {
         return Some((preserved_name("", cluster), "is from a different cluster"));
@@ -85,7 +104,8 @@ async fn keep(directory: &Directory, name: &str, suffix: &str) -> Result<File, F
     }
     directory.preserve(name, &kept).await?;
     let manifest = format!("{name}{SUFFIX}");
-    let has_manifest = directory.file(&manifest)?.local_path().is_none_or(Path::exists);
+    let has_manifest =
+        directory.file(&manifest)?.local_path().is_none_or(|path| !store_timeout::is_missing(path));
     if has_manifest {
         directory.preserve(&manifest, &format!("{kept}{SUFFIX}")).await?;
     }

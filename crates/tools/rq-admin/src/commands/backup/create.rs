@@ -47,6 +47,7 @@ use crate::{
     commands::cron::{self, JobOutput},
     rqlite::RqliteNode,
     signals::unless_stopped,
+    store_timeout,
 };
 
 /// The delay before the first retry. It doubles with each retry.
@@ -159,7 +160,7 @@ async fn create_unless_recent(
     let client = context.without_default_timeout(&context.client()?);
     let mut pause = FIRST_RETRY_DELAY;
     for left in (0..=args.retries).rev() {
-        match attempt(context, args, params, &client).await {
+        match store_timeout::explain(attempt(context, args, params, &client).await) {
             Err(failure) if left > 0 && is_transient(failure.exit) => {
                 let (number, seconds) = (args.retries - left + 1, pause.as_secs());
                 let plan = format!("retry {number} of {} in {seconds} s", args.retries);
@@ -291,6 +292,12 @@ async fn attempt(
         catalog::set_mode(&path, mode)?;
     }
     warn_about_plaintext(args, &path).await;
+    if manifest.damaged {
+        warn(
+            "the node reports that its database is damaged, so this backup may have wrong values. \
+             It is marked, and displaces no earlier backup. Follow: rqctl runbook damaged-file",
+        );
+    }
     if let Some(lag) = lag {
         warn(&lag);
     }
@@ -513,7 +520,7 @@ pub(super) fn destination(args: &BackupCreate, time: Timestamp) -> Result<PathBu
     if !catalog::is_directory(named) {
         return Ok(named.clone());
     }
-    if cloud::folder(named)?.is_none() && !named.is_dir() {
+    if cloud::folder(named)?.is_none() && !store_timeout::is_dir(named) {
         let message = format!("directory {} does not exist; create it first", named.display());
         return Err(Failure::new(Exit::NotFound, message));
     }
@@ -568,6 +575,7 @@ struct ServerMetadata {
     sha256: Option<String>,
     index: Option<u64>,
     cluster: Option<String>,
+    is_damaged: bool,
     node: String,
 }
 
@@ -578,6 +586,7 @@ impl ServerMetadata {
             sha256: header(headers::SHA256),
             index: header(headers::INDEX).and_then(|index| index.parse().ok()),
             cluster: header(headers::CLUSTER),
+            is_damaged: header(headers::DAMAGED).is_some(),
             node: header(headers::SERVED_BY).unwrap_or_else(|| copy.host().to_string()),
         }
     }
@@ -617,6 +626,7 @@ fn manifest(
         tables: args.tables.clone(),
         empty: Some(inspected.is_empty),
         successor: false,
+        damaged: metadata.is_damaged,
         tool: concat!("rqctl ", env!("CARGO_PKG_VERSION")).to_owned(),
     }
 }

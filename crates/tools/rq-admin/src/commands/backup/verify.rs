@@ -16,6 +16,7 @@ use crate::{
         catalog::{self, BackupFile, Directory, TestResult},
         integrity::{VerifiedBackup, examine},
     },
+    store_timeout,
 };
 
 /// `backup verify`.
@@ -52,6 +53,7 @@ pub(super) async fn several(
         missing.into_iter().map(|message| Failure::new(Exit::Invalid, message)).collect();
     let mut backups = inventory.with_warnings();
     if let Some(newest) = backups.iter().rfind(|backup| backup.has_data()).or(backups.last()) {
+        catalog::warn_about_later_files(path, &inventory, newest, None).await;
         failures.extend(BackupAge::of(newest).check(&newest.path, age_limit).err());
     }
     if let Some(count) = count {
@@ -68,7 +70,9 @@ pub(super) async fn several(
                 names.extend(report.names);
                 text.push_str(&report.text);
             }
-            Err(failure) if failure.exit.is_signal() => return Err(failure),
+            Err(failure) if failure.exit.is_signal() || failure.exit == Exit::TimedOut => {
+                return Err(failure);
+            }
             Err(failure) => failures.push(failure),
         }
     }
@@ -95,7 +99,8 @@ pub(super) async fn examine_for_damage(
     context: &Context,
     copy: &BackupFile,
 ) -> Result<VerifiedBackup, Failure> {
-    let examined = examine(context, copy).await;
+    // A read that has timed out must not be recorded as damage.
+    let examined = store_timeout::explain(examine(context, copy).await);
     if matches!(examined, Err(Failure { exit: Exit::Invalid, .. })) {
         record(context, copy, TestResult::Damaged).await;
     }
