@@ -152,7 +152,7 @@ impl Scene {
         for command in commands.iter().filter(|command| !command.ends_with("stop rqd")) {
             if command.ends_with("start rqd") {
                 self.replace_node("");
-            } else if !command.ends_with("rqd.toml") {
+            } else if !command.ends_with("rqd.toml") && !command.contains("node wait") {
                 self.desk.ok(command);
             }
         }

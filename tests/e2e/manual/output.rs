@@ -40,7 +40,8 @@ fn without_measurements(line: &str) -> String {
 fn prints_a_report(command: &str) -> bool {
     let is_data =
         command.starts_with("rqctl api ") || command.contains(" -o ") && !command.contains("$(");
-    command.contains("|| echo") || command.starts_with("rqctl ") && !is_data
+    let is_rqctl = command.starts_with("rqctl ") || command.contains(" sudo rqctl ");
+    command.contains("|| echo") || is_rqctl && !is_data
 }
 
 fn lines_match(shown: &[String], printed: &[String]) -> bool {
