@@ -281,12 +281,12 @@ fn tier2_random_months_in_a_bucket() {
 #[test]
 fn files_that_were_modified_after_the_choice_get_a_warning() {
     let (desk, _node) = start();
-    desk.ok("rqctl backup create b/older.db; rqctl backup create b/20200101000000_db");
-    desk.ok("touch -t 202001010000 b/20200101000000_db; rqctl backup pin b/older.db");
+    desk.ok("rqctl backup create b/0-older.db; rqctl backup create b/20200101000000_db");
+    desk.ok("touch -t 202001010000 b/20200101000000_db; rqctl backup pin b/0-older.db");
     let output = desk.ok("rqctl backup verify b");
     assert!(!output.contains("warning"), "manifests and side files: {output}");
 
-    desk.ok("for day in 1 2 3 4; do gzip < b/older.db > b/db.$day.gz; touch -t 2021010${day}0000 b/db.$day.gz; done");
+    desk.ok("for day in 1 2 3 4; do gzip < b/0-older.db > b/db.$day.gz; touch -t 2021010${day}0000 b/db.$day.gz; done");
     let expected = "db.2.gz and 1 more, which were modified later";
     for command in ["restore plan b", "backup verify b", "backup verify b --all", "backup drill b"]
     {

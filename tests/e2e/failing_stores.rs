@@ -134,13 +134,15 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
     // One member has its backup at once, one gives up on it, and one was never to restore anything.
     let location = json!({ "dir": desk.path("missing"), "name": "db" });
     let optional = json!({ "type": "file", "continue_on_failure": true, "sub": location });
+    let restoring =
+        |source: &str| vec![format!("-auto-restore={source}"), "-bootstrap-expect=2".to_owned()];
     let members = [
-        (format!("-auto-restore={}", file_store(&desk, "ready")), "auto-restore: downloaded"),
-        (format!("-auto-restore={optional}"), "continuing with node startup anyway"),
-        ("-raft-non-voter".to_owned(), "successfully joined"),
+        (restoring(&file_store(&desk, "ready")), "auto-restore: downloaded"),
+        (restoring(&optional.to_string()), "continuing with node startup anyway"),
+        (vec!["-raft-non-voter".to_owned()], "successfully joined"),
     ];
-    let members = members.map(|(flag, line)| {
-        let member = Node::builder().flags([&flag, "-join", &raft]).errors_expected().spawn();
+    let members = members.map(|(flags, line)| {
+        let member = Node::builder().flags(flags).flags(["-join", &raft]).errors_expected().spawn();
         wait_until(line, || member.log().contains(line));
         member
     });
@@ -173,7 +175,13 @@ fn followers_start_empty_if_their_leader_does() {
     let location = json!({ "dir": desk.path("missing"), "name": "db" });
     let optional = json!({ "type": "file", "continue_on_failure": true, "sub": location });
     let leader = Node::builder().flags([format!("-auto-restore={optional}")]).start();
-    let flags = ["-auto-restore", &file_store(&desk, "ready"), "-join", leader.raft_addr()];
+    let flags = [
+        "-auto-restore",
+        &file_store(&desk, "ready"),
+        "-bootstrap-expect=2",
+        "-join",
+        leader.raft_addr(),
+    ];
     let follower = Node::builder().flags(flags).start();
     assert_eq!(follower.value("SELECT count(*) FROM sqlite_schema"), 0);
 }

@@ -35,6 +35,8 @@ fn every_job_that_hangs_is_reported_until_it_continues() {
 
     let lock = File::open(desk.path("archive/rq/.lock")).unwrap();
     lock.lock().unwrap();
+    // After the write, a restore test would wait for the archive instead of the store.
+    wait_until("a restore test waits", || desk.run("grep began archive/rq/.upload-*").0 == 0);
     desk.ok("mkfifo backups/METADATA.json");
     node.execute(r#"["CREATE TABLE t (v)", "INSERT INTO t VALUES (1)"]"#);
     let began = std::time::Instant::now();

@@ -83,7 +83,9 @@ pub(crate) fn list(directory: &Path, first: &str) -> io::Result<Vec<BlobInfo>> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         Step::current().advance();
-        if entry.file_name().to_str().is_some_and(|name| name >= first) {
+        // A subdirectory may be the mount point of a share that hangs. Its type needs no access.
+        let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
+        if !is_directory && entry.file_name().to_str().is_some_and(|name| name >= first) {
             match optional(info(&entry.path())) {
                 Err(_) if entry.path().is_symlink() => {}
                 found => files.extend(found?.flatten()),

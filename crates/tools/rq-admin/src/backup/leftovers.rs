@@ -72,16 +72,20 @@ fn mark_in_use(path: &Path) -> io::Result<File> {
 
 /// Removes this user's leftovers from the temporary directory.
 pub(crate) fn remove_temporary() {
-    remove(&env::temp_dir(), |name, owner| name.starts_with(PREFIX) && owner == geteuid().as_raw());
+    remove(&env::temp_dir(), |name| name.starts_with(PREFIX), Some(geteuid().as_raw()));
 }
 
-/// Removes the entries that are not in use, and that `is_ours` selects by name and owner. Errors are ignored: the next
-/// run tries again.
-pub(crate) fn remove(directory: &Path, is_ours: impl Fn(&str, u32) -> bool) {
+/// Removes the entries that are not in use, if `is_ours` selects their name, and they have this
+/// `owner`. Errors are ignored: the next run tries again.
+pub(crate) fn remove(directory: &Path, is_ours: impl Fn(&str) -> bool, owner: Option<u32>) {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        // Any other entry may be the mount point of a share that hangs, so it is not even examined.
+        if !is_ours(&entry.file_name().to_string_lossy()) {
+            continue;
+        }
         let Ok(metadata) = entry.metadata() else { continue };
         let is_plain = metadata.is_dir() || metadata.is_file();
-        if !is_plain || !is_ours(&entry.file_name().to_string_lossy(), metadata.uid()) {
+        if !is_plain || owner.is_some_and(|owner| owner != metadata.uid()) {
             continue;
         }
         let path = entry.path();
@@ -116,7 +120,7 @@ mod tests {
         let running = File::open(directory.path().join("running")).unwrap();
         for lock in [lock_for_writing, lock_for_reading] {
             lock(&running);
-            remove(directory.path(), |name, _| name != "foreign");
+            remove(directory.path(), |name| name != "foreign", None);
         }
         assert_eq!(
             files.map(|(name, _)| directory.path().join(name).exists()),

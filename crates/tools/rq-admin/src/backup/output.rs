@@ -132,13 +132,15 @@ fn change_lock(upload: &Upload, change: fn(&File)) {
 
 /// Removes the `.NAME.XXXXXX.partial` files of killed runs. A running job has a lock on its file.
 pub(crate) fn remove_partial_files(directory: &Path) {
-    let is_partial = |name: &str, _| {
+    let is_partial = |name: &str| {
         let stem = name.strip_prefix('.').and_then(|name| name.strip_suffix(".partial"));
         stem.and_then(|stem| stem.rsplit_once('.')).is_some_and(|(_, random)| {
             random.len() == 6 && random.bytes().all(|byte| byte.is_ascii_alphanumeric())
         })
     };
-    drop(while_responsive(directory, move |directory| leftovers::remove(directory, is_partial)));
+    drop(while_responsive(directory, move |directory| {
+        leftovers::remove(directory, is_partial, None)
+    }));
 }
 
 async fn check_object(url: &Path, object: &Blob, force: bool) -> Result<(), Failure> {
