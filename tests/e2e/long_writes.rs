@@ -79,7 +79,7 @@ fn reads_continue_and_writes_know_their_outcome_until_an_operator_cancels() {
 }
 
 #[test]
-fn the_shell_a_backup_and_a_roll_outlast_the_default_timeouts() {
+fn slow_commands_outlast_the_default_timeouts() {
     let (cluster, mut desk) = (Cluster::builder(3).flags(NO_STEP_LIMIT).start(), Desk::new());
     let member = cluster.a_follower();
     let (leader, follower) = (cluster.node(cluster.wait_leader()), cluster.node(member));
@@ -90,6 +90,10 @@ fn the_shell_a_backup_and_a_roll_outlast_the_default_timeouts() {
     };
     let mut shell = start(binaries::rqsh(), &["-c", ENDLESS]);
     let index = running_write(leader);
+    fs::write(desk.path("script.sql"), "INSERT INTO small VALUES (1);").unwrap();
+    fs::write(desk.path("rows.csv"), "x\n2\n").unwrap();
+    let mut script = start(binaries::rqctl(), &["load", &desk.name("script.sql")]);
+    let mut rows = start(binaries::rqctl(), &["load", &desk.name("rows.csv"), "--table", "small"]);
     let mut backup = start(binaries::rqctl(), &["backup", "create", &desk.name("copy.sqlite")]);
     let roll_line = format!("node roll --yes --within 5m --only {} -- false", Cluster::id(member));
     let mut roll = start(binaries::rqctl(), &roll_line.split(' ').collect::<Vec<_>>());
@@ -98,11 +102,13 @@ fn the_shell_a_backup_and_a_roll_outlast_the_default_timeouts() {
 
     // The default timeout of a request is 30 seconds.
     thread::sleep(Duration::from_secs(31));
-    for process in [&mut shell, &mut backup, &mut roll] {
+    for process in [&mut shell, &mut script, &mut rows, &mut backup, &mut roll] {
         assert_eq!(process.try_wait(), None, "{:?}", process.stderr());
     }
     cancel(leader, &index);
-    assert!(backup.wait(Duration::from_secs(60)).success(), "{:?}", backup.stderr());
+    for process in [&mut script, &mut rows, &mut backup] {
+        assert!(process.wait(Duration::from_secs(60)).success(), "{:?}", process.stderr());
+    }
     wait_until("the shell has the outcome", || shell.stderr().concat().contains("not done"));
     wait_until("the roll runs its command", || roll.stderr().concat().contains("running false"));
     roll.wait(Duration::from_secs(60));

@@ -187,6 +187,9 @@ mod rescue;
 /// `rqsh` with real nodes.
 mod shell;
 
+/// Signals to a command that has no code for them.
+mod signals;
+
 /// Importing CSV, TSV and JSON, and loading exports back.
 mod imports;
 

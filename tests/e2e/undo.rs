@@ -60,10 +60,11 @@ fn forward_requests(
     Ok(())
 }
 
-/// A script that runs `rqctl` through the relay, and runs `action` while the current data is being kept.
+/// A script that runs a command through the relay, and runs `action` while the current data is being kept.
 fn paused(relay: &str, command: &str, action: &str) -> String {
+    // A background job would ignore SIGINT.
     format!(
-        "rqctl --host {relay} {command} & until test -e pause; do kill -0 $!; sleep 0.05; done; {action}"
+        "env --default-signal {command} --host {relay} & until test -e pause; do kill -0 $!; sleep 0.05; done; {action}"
     )
 }
 
@@ -74,13 +75,18 @@ fn a_signal_while_the_current_data_is_kept_ends_the_restore() {
         let node = start_with_backup(&mut desk, has_archive);
         let relay = start_relay(&node, desk.path("pause"));
         for (command, signal, code) in [
-            ("restore run", "TERM", 143),
-            ("restore run --table t", "TERM", 143),
-            ("restore run --table t", "INT", 130),
+            ("rqctl restore run old.db --confirm 1", "TERM", 143),
+            ("rqctl restore run old.db --confirm 1 --table t", "TERM", 143),
+            ("rqctl restore run old.db --confirm 1 --table t", "INT", 130),
+            ("rqsh -c '.restore old.db --confirm 1'", "INT", 130),
+            ("rqsh -c '.restore old.db --confirm 1'", "TERM", 143),
+            ("rqsh -c '.restore old.db --confirm 1'", "HUP", 129),
         ] {
-            let command = format!("{command} old.db --confirm 1");
-            let script = paused(&relay, &command, &format!("kill -{signal} $!; wait $!"));
+            let script = paused(&relay, command, &format!("kill -{signal} $!; wait $!"));
             desk.expect(&script, code, "nothing was changed");
+            // A write freeze that was not released would outlast this timeout.
+            let write = node.post("/db/execute?timeout=5s", r#"["DELETE FROM t WHERE 0"]"#).text();
+            assert!(!write.contains("error"), "{command}: {write}");
             desk.ok("rm pause");
             let incoming = node.directory().join("incoming");
             wait_until("the staged file is removed", || {
@@ -116,7 +122,7 @@ fn an_application_is_restored_only_with_a_way_back_and_despite_a_hangup() {
     assert!(!desk.run("rqctl app list").1.contains("restoring"));
 
     let relay = start_relay(&node, desk.path("pause"));
-    let script = paused(&relay, restore, "kill -HUP $!; rm pause; wait $!");
+    let script = paused(&relay, &format!("rqctl {restore}"), "kill -HUP $!; rm pause; wait $!");
     desk.expect(&format!("{admin}; {script}"), 0, "To undo: ");
     assert_ne!(identity(), before);
 }
@@ -182,7 +188,7 @@ fn writes_continue_during_the_upload_and_the_undo_has_them() {
     });
     let action =
         format!(r#"curl -s "$RQ_HOST/db/execute?db_timeout=5s" -d '{INSERT}'; rm pause; wait $!"#);
-    let script = paused(&relay, "restore run old.db --confirm 1", &action);
+    let script = paused(&relay, "rqctl restore run old.db --confirm 1", &action);
     let output = desk.expect(&script, 0, r#""rows_affected":1"#);
     assert_eq!(node.value(COUNT), 0);
     desk.ok(&format!("rqctl restore run {} --confirm 1", after(&output, "is kept in ")));
@@ -245,7 +251,7 @@ fn writes_resume_after_a_killed_restore() {
     let relay = start_relay(&node, desk.path("pause"));
     let action = r#"curl -s "$RQ_HOST/db/execute?db_timeout=100ms" -d '["DELETE FROM t"]'; kill -KILL $!; rm pause"#;
     desk.expect(
-        &paused(&relay, "restore run old.db --confirm 1", action),
+        &paused(&relay, "rqctl restore run old.db --confirm 1", action),
         0,
         "blocked during a restore",
     );
@@ -293,7 +299,11 @@ fn the_question_names_a_writable_place_and_a_broken_promise_stops_the_restore() 
 
     let relay = start_relay(&node, desk.path("pause"));
     let failing = |flag: &str| {
-        paused(&relay, &format!("restore run old.db {flag}"), "rm -r rq-undo-* pause; wait $!")
+        paused(
+            &relay,
+            &format!("rqctl restore run old.db {flag}"),
+            "rm -r rq-undo-* pause; wait $!",
+        )
     };
     let output = desk.expect(&failing("--confirm 1"), 11, "nothing was restored");
     assert_eq!(node.value(COUNT), 1);
@@ -386,7 +396,7 @@ fn a_restore_into_an_empty_database_never_erases_what_arrives_meanwhile() {
         (&before_hold, "restore run old.db --table t", 11, "another client"),
     ] {
         desk.ok("rqsh -c 'DROP TABLE t'");
-        desk.expect(&paused(relay, command, overtake), code, text);
+        desk.expect(&paused(relay, &format!("rqctl {command}"), overtake), code, text);
         assert_eq!(node.value("SELECT sum(a) FROM t"), 7, "{command}");
     }
 }

@@ -5,7 +5,7 @@ use std::{
     env,
     io::{self, Read},
     sync::{
-        Arc, Mutex, OnceLock,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
@@ -25,22 +25,14 @@ use rq_sync::lock;
 use rq_terminal::{
     cancel,
     failure::{Exit, Failure},
+    interruption::{self, stopped},
     long_write,
+    signals::{self, Action, Signal},
     terminal::say,
 };
-use signal_hook::consts::SIGINT;
-use tokio::{
-    runtime::{Builder, Runtime},
-    signal::unix::{SignalKind, signal},
-    sync::watch,
-};
+use tokio::runtime::{Builder, Runtime};
 
-use crate::{
-    diagnostic,
-    own_writes::OwnWrites,
-    server::Server,
-    termination::{Activity, Termination},
-};
+use crate::{diagnostic, own_writes::OwnWrites, server::Server};
 
 /// The timeout for listing the members.
 const MEMBERS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -57,19 +49,19 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// In a script, Ctrl-C cancels only a write that has taken this long.
 const LONG_WRITE: Duration = Duration::from_millis(200);
 
+/// What a signal leaves behind while the shell waits for a write.
+const UNCERTAIN_WRITE: &str = "the write was sent, and it may still be applied, even later: check \
+                               the data before you retry, at level strong";
+
 /// The shell's connection to the cluster.
 pub(crate) struct Connection {
     runtime: Runtime,
     client: Client,
-    interrupt: watch::Sender<bool>,
-    /// Set by the signal handler itself, whereas `interrupt` is set a moment later by a task.
-    is_interrupted: Arc<AtomicBool>,
+    /// The `--timeout` of a statement.
+    timeout: Option<Duration>,
     /// Whether Ctrl-C came during a short write of a script.
     has_delayed_termination: AtomicBool,
     catches_interrupts: bool,
-    /// Whether Ctrl-C terminates the program; empty until a handler is installed.
-    interrupt_terminates: OnceLock<Arc<AtomicBool>>,
-    termination: Termination,
     members: Arc<Mutex<Members>>,
     /// The server program, once it is known.
     pub(crate) server: Option<Server>,
@@ -129,24 +121,22 @@ impl Connection {
     /// Creates the connection and its runtime. Nothing is sent yet.
     ///
     /// # Errors
-    /// The runtime's thread cannot be started.
-    pub(crate) fn new(client: Client) -> Result<Self, Failure> {
+    /// A thread cannot be started.
+    pub(crate) fn new(client: Client, timeout: Option<Duration>) -> Result<Self, Failure> {
+        signals::install()?;
         // The worker thread notices when a server closes an idle connection.
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
-        let (interrupt, _) = watch::channel(false);
+
         let members = Members { nodes: Vec::new(), requested_at: Some(Instant::now()) };
         let members = Arc::new(Mutex::new(members));
         Ok(Self {
             runtime,
             client: attributed(client),
             own_writes: OwnWrites::default(),
-            interrupt,
-            is_interrupted: Arc::default(),
+            timeout,
             has_delayed_termination: AtomicBool::new(false),
             catches_interrupts: false,
-            interrupt_terminates: OnceLock::new(),
-            termination: Termination::new(),
             members,
             server: None,
         })
@@ -177,47 +167,10 @@ impl Connection {
         &self.client
     }
 
-    /// Installs a handler so that Ctrl-C interrupts the current operation instead of terminating the program.
+    /// Makes Ctrl-C interrupt the current operation instead of terminating the program.
     pub(crate) fn catch_interrupts(&mut self) {
         self.catches_interrupts = true;
-        self.handle_interrupts();
-    }
-
-    /// Makes Ctrl-C set the interrupt flag instead of terminating the program.
-    fn handle_interrupts(&self) {
-        let terminates = self.interrupt_terminates.get_or_init(|| {
-            let (interrupt, terminates) = (self.interrupt.clone(), Arc::default());
-            let is_interrupted = Arc::clone(&self.is_interrupted);
-            drop(signal_hook::flag::register(SIGINT, Arc::clone(&is_interrupted)));
-            let _runtime = self.runtime.enter();
-            // Without a handler, Ctrl-C ends the program as usual.
-            if let Ok(mut signal) = signal(SignalKind::interrupt()) {
-                // A handler cannot be removed, so a second one imitates the default action.
-                drop(signal_hook::flag::register_conditional_default(
-                    SIGINT,
-                    Arc::clone(&terminates),
-                ));
-                self.runtime.spawn(async move {
-                    while signal.recv().await.is_some() {
-                        if is_interrupted.load(Ordering::SeqCst) {
-                            interrupt.send_replace(true);
-                        }
-                    }
-                });
-            }
-            terminates
-        });
-        terminates.store(false, Ordering::SeqCst);
-    }
-
-    /// Clears the interrupt flag.
-    pub(crate) fn clear_interrupt(&self) {
-        self.set_interrupt(false);
-    }
-
-    fn set_interrupt(&self, is_set: bool) {
-        self.is_interrupted.store(is_set, Ordering::SeqCst);
-        self.interrupt.send_replace(is_set);
+        signals::survive_interrupts();
     }
 
     /// Whether Ctrl-C would have terminated the program, had a short write not been in progress.
@@ -225,9 +178,9 @@ impl Connection {
         self.has_delayed_termination.load(Ordering::SeqCst)
     }
 
-    /// Whether Ctrl-C was pressed since the flag was last cleared.
+    /// Whether a signal has arrived during the current statement or script.
     pub(crate) fn is_interrupted(&self) -> bool {
-        self.is_interrupted.load(Ordering::SeqCst)
+        signals::has_arrived()
     }
 
     /// Runs a future until it completes or Ctrl-C is pressed.
@@ -238,13 +191,23 @@ impl Connection {
         &self,
         future: impl Future<Output = Result<T, E>>,
     ) -> Result<T, Failure> {
-        let mut interrupt = self.interrupt.subscribe();
+        if self.is_interrupted() {
+            return Err(Failure::new(Exit::Interrupted, "interrupted"));
+        }
+        self.wait_until(stopped(), future)
+    }
+
+    /// Runs a future until it completes, or until `stop` returns a failure.
+    fn wait_until<T, E: Into<Failure>>(
+        &self,
+        stop: impl Future<Output = Failure>,
+        future: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, Failure> {
         self.runtime.block_on(async {
             tokio::select! {
+                biased;
+                failure = stop => Err(failure),
                 done = future => done.map_err(Into::into),
-                Ok(_) = interrupt.wait_for(|is_set| *is_set) => {
-                    Err(Failure::new(Exit::Interrupted, "interrupted"))
-                }
             }
         })
     }
@@ -255,38 +218,28 @@ impl Connection {
         &self,
         future: impl Future<Output = Result<T, E>>,
     ) -> Result<T, Failure> {
-        let mut interrupt = self.interrupt.subscribe();
         let began = Instant::now();
-        self.handle_interrupts();
-        let _write = self.termination.during_write(&self.runtime);
+        signals::set_action(Signal::Interrupt, Action::Cancel);
+        interruption::require_cleanup();
+        interruption::set_remainder(UNCERTAIN_WRITE);
+
         let second_interrupt = async {
             if !self.catches_interrupts {
                 tokio::time::sleep(LONG_WRITE).await;
             }
-            drop(interrupt.wait_for(|is_set| *is_set).await);
+            stopped().await;
             tokio::select! {
-                () = cancel::own_write(&self.client) => interrupt.changed().await,
-                changed = interrupt.changed() => changed,
+                () = cancel::own_write(&self.client) => stopped().await,
+                failure = stopped() => failure,
             }
         };
-        let result = self.runtime.block_on(async {
-            tokio::select! {
-                done = future => done.map_err(Into::into),
-                Ok(()) = second_interrupt => Err(Failure::new(Exit::Interrupted, "interrupted")),
-            }
-        });
-        if let Some(terminates) = self.interrupt_terminates.get() {
-            terminates.store(!self.catches_interrupts, Ordering::SeqCst);
-        }
+        let result = self.wait_until(second_interrupt, future);
+
+        signals::return_to_shell();
         if !self.catches_interrupts && self.is_interrupted() && began.elapsed() < LONG_WRITE {
             self.has_delayed_termination.store(true, Ordering::SeqCst);
         }
         result
-    }
-
-    /// Leaves SIGTERM and SIGHUP to an administrative command, until the result is dropped.
-    pub(crate) fn begin_command(&self) -> Activity<'_> {
-        self.termination.during_command(&self.runtime)
     }
 
     /// Runs a future that handles Ctrl-C itself.
@@ -327,11 +280,8 @@ impl Connection {
         if call.effect == Effect::Read || !self.is_interrupted() {
             return self.receive(response, call.effect, began, receiver);
         }
-        // Read the outcome of a write even after Ctrl-C. The flag must then stop the script,
-        // whatever that outcome is.
-        self.set_interrupt(false);
+        // Read the outcome of a write even after Ctrl-C, which then stops the script in any case.
         let received = self.receive(response, call.effect, began, receiver);
-        self.set_interrupt(true);
         received.map_err(|failure| match failure.exit {
             Exit::OutcomeUnknown => failure,
             _ => Failure { exit: Exit::Interrupted, ..failure },
@@ -387,9 +337,7 @@ impl Connection {
             client = client.with_header(headers::EXPORT, "1");
         }
         if call.effect == Effect::Write {
-            // A node sends nothing while a write runs.
-            let timeout = call.params.timeout.positive().unwrap_or_default();
-            client = client.with_silence_limit(timeout.saturating_add(PROBE_TIMEOUT));
+            client = long_write::waiting_client(&client, self.timeout);
         }
         loop {
             let host = self.client.preferred_host();
@@ -534,8 +482,7 @@ fn sent(failure: Failure, effect: Effect) -> Failure {
     if failure.exit != Exit::Interrupted || effect == Effect::Read {
         return failure;
     }
-    let message = "interrupted after the write was sent; it may still be applied, even later: check the data before you retry, at level strong";
-    Failure::new(Exit::OutcomeUnknown, message)
+    Failure::new(Exit::OutcomeUnknown, format!("interrupted: {UNCERTAIN_WRITE}"))
 }
 
 /// Adapts a streaming response body to [`Read`].
@@ -549,7 +496,7 @@ struct Body<'a> {
 impl Read for Body<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.rest.is_empty() {
-            match self.connection.wait(self.response.chunk()) {
+            match self.connection.wait_until(stopped(), self.response.chunk()) {
                 Ok(Some(chunk)) => self.rest = chunk,
                 Ok(None) => return Ok(0),
                 Err(failure) => {

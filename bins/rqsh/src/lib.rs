@@ -22,7 +22,6 @@ mod server;
 mod similar;
 mod sql;
 mod sqlite3_flags;
-mod termination;
 mod units;
 
 // The parts of the shell's state.
@@ -71,6 +70,7 @@ use rq_terminal::{
     level::ReadLevel,
     profile,
     settings::Settings,
+    signals::Signal,
     terminal::Consent,
 };
 
@@ -156,7 +156,7 @@ fn start(cli: &Cli, mut sources: Vec<ScriptSource>, is_rqlite: bool) -> Result<u
     {
         // End by the signal, as between two statements, so that a loop in the calling shell ends too.
         report(failure);
-        drop(signal_hook::low_level::emulate_default_handler(signal_hook::consts::SIGINT));
+        Signal::Interrupt.end_process();
     }
     match shell.scripts.exit_code {
         // A non-zero code from `.exit` takes precedence over an earlier error.

@@ -1,7 +1,5 @@
 //! Sends statements to the read or write endpoint and prints their results.
 
-use std::time::Duration;
-
 use rq_api::rqlite_messages;
 use rq_api::{
     error::Code,
@@ -23,10 +21,6 @@ use crate::{
     sql::{self, StatementEffect},
     summary::Execution,
 };
-
-/// How long a follower waits for the leader's response to a write, unless `--timeout` is longer.
-/// The node's default would turn every long write into an unknown outcome.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(3600);
 
 impl Shell {
     /// Runs a statement immediately at a read level, outside any open transaction.
@@ -130,10 +124,7 @@ impl Shell {
         let is_stopped = || connection.is_interrupted();
         let mut presenter = Presenter::new(&style, &mut self.target, &is_stopped);
         let statements = [settings.as_slice(), call.statements].concat();
-        let mut sent = Call { statements: &statements, ..call.clone() };
-        if call.effect == Effect::Write {
-            sent.params.timeout = self.access.total.unwrap_or_default().max(WRITE_TIMEOUT).into();
-        }
+        let sent = Call { statements: &statements, ..call.clone() };
         let response = connection.run(&sent, &mut presenter);
         let Presenter {
             mut ended,

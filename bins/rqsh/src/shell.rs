@@ -106,7 +106,7 @@ impl Shell {
         run_command: CommandRunner,
     ) -> Result<Self, Failure> {
         Ok(Self {
-            connection: Connection::new(client)?,
+            connection: Connection::new(client, access.total)?,
             access,
             invocation,
             target: Target::stdout(options.pager.clone()),

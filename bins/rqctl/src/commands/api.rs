@@ -42,7 +42,7 @@ pub(super) async fn run(context: &Context, args: &cli::Api) -> Result<(), Failur
         effect: if reads { Effect::Read } else { Effect::Write },
         ..Request::get(&args.path)
     };
-    let client = context.without_default_timeout(&context.client()?);
+    let client = context.client()?.with_total_limit(context.global.timeout);
     client.prefer_ready_host().await;
     let mut response = client.send(request).await?.accept().await?;
     let is_terminal = io::stdout().is_terminal();

@@ -31,10 +31,9 @@ use rq_admin::{
         restore::{plan, replace},
         rows, shrink,
     },
-    signals::report_interruption,
 };
 use rq_app::cli::App;
-use rq_terminal::{failure::Failure, terminal};
+use rq_terminal::{failure::Failure, interruption, signals, terminal};
 
 use crate::{
     cli::{self, Command, Recover},
@@ -46,16 +45,23 @@ use crate::{
 /// # Errors
 /// The command failed, or its check did not pass.
 pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
-    let (is_continuous, remainder) = (is_continuous(&command), remainder(context, &command));
-    let _status_line = activity(&command).and_then(|activity| context.status_line(activity));
-    let running = Box::pin(async {
+    // A host passes signals on to its application, and has handlers of its own.
+    let is_host = matches!(command, Command::Mount(_) | Command::App(App::Run(_) | App::Exec(_)));
+    if is_host {
+        return Box::pin(dispatch(context, command)).await;
+    }
+
+    signals::install()?;
+    if let Some(remainder) = remainder(context, &command) {
+        interruption::set_remainder(remainder);
+    }
+    let running = async {
+        let _status_line = activity(&command).and_then(|activity| context.status_line(activity));
+        let is_continuous = is_continuous(&command);
         let dispatched = Box::pin(dispatch(context, command));
-        match remainder {
-            Some(remainder) => report_interruption(dispatched, &remainder).await,
-            None => dispatched.await,
-        }
-    });
-    if is_continuous { running.await } else { context.explain_waits(running).await }
+        if is_continuous { dispatched.await } else { context.explain_waits(dispatched).await }
+    };
+    interruption::run(Box::pin(running)).await
 }
 
 /// Whether a command may run indefinitely, so that its duration is no sign of a wait.
@@ -69,10 +75,9 @@ fn is_continuous(command: &Command) -> bool {
 }
 
 /// What the status line says of a command, outside the phases that have their own names. A command
-/// that runs indefinitely, or runs an application, has no such line.
+/// that runs indefinitely has no such line.
 fn activity(command: &Command) -> Option<&'static str> {
     Some(match command {
-        Command::App(App::Run(_) | App::Exec(_)) => return None,
         Command::App(App::Data(_)) => "working on the application's data",
         Command::App(_) => "waiting for the cluster",
         command if is_continuous(command) => return None,
@@ -91,7 +96,7 @@ fn activity(command: &Command) -> Option<&'static str> {
     })
 }
 
-/// What a signal leaves of a command that sends a change, and does not handle signals itself.
+/// What a signal leaves of a command, if there is advice on how to check its outcome.
 fn remainder(context: &Context, command: &Command) -> Option<String> {
     let check: &[&str] = match command {
         _ if context.global.dry_run => return None,

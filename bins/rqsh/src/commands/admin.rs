@@ -6,41 +6,27 @@ use clap::{Arg, Args, FromArgMatches as _};
 use rq_admin::{
     Context, ShellSession,
     cli::{GlobalOptions, attach_compress_value, reason, unless_accidental_help},
-    signals::{self, report_interruption},
     store_timeout,
 };
 use rq_terminal::{
-    failure::{Exit, Failure},
+    failure::Failure,
+    interruption,
     settings::Settings,
+    signals,
     terminal::{colours, print},
 };
 
 use super::arguments::Arguments;
 use crate::shell::Shell;
 
-const UNCERTAIN_CHANGE: &str = "the change may still take effect, see .status. If rqctl query \
-                                list shows a write, rqctl query cancel stops it";
-
-/// What a command does to the cluster. This determines how Ctrl-C is handled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Effect {
-    /// It changes nothing, so it can be abandoned at any time.
-    Reads,
-    /// It sends a change, which may still take effect after Ctrl-C.
-    Changes,
-    /// It writes rows in batches, handles Ctrl-C itself, and reports how far it got.
-    Imports,
-}
-
 /// Parses the arguments as an `A`, then runs `command` with them.
 pub(super) fn run<A: Args>(
     shell: &mut Shell,
     arguments: &Arguments<'_>,
-    effect: Effect,
     command: impl AsyncFnOnce(&Context, A) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let Some((args, flags)) = parse(arguments)? else { return Ok(()) };
-    execute(shell, flags, effect, async |context| command(context, args).await)
+    execute(shell, flags, async |context| command(context, args).await)
 }
 
 /// Builds the parser of a dot command that takes the arguments `A` and the global options.
@@ -82,7 +68,6 @@ pub(super) fn parse<A: Args>(
 pub(super) fn execute(
     shell: &mut Shell,
     flags: GlobalOptions,
-    effect: Effect,
     command: impl AsyncFnOnce(&Context) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let flags = GlobalOptions {
@@ -99,35 +84,22 @@ pub(super) fn execute(
         pragmas: shell.session.pragmas.values().cloned().collect(),
     };
     let context = Context::for_shell(flags, session);
-    // A command may install a signal handler, after which Ctrl-C would no longer stop the shell.
-    shell.connection.catch_interrupts();
-    let status_line = context.status_line("running the command");
-    let running = context.explain_waits(store_timeout::run(&context, Box::pin(command(&context))));
-    let activity = shell.connection.begin_command();
-    signals::begin_shell_command();
-    let result = match effect {
-        Effect::Imports => shell.connection.finish(running),
-        Effect::Reads => {
-            shell.connection.finish(report_interruption(running, "nothing was changed"))
-        }
-        Effect::Changes => shell.connection.finish(report_interruption(running, UNCERTAIN_CHANGE)),
-    };
+    let running = Box::pin(async {
+        let _status_line = context.status_line("running the command");
+        context.explain_waits(store_timeout::run(&context, Box::pin(command(&context)))).await
+    });
+    // Even a command that has nothing to report must not end the shell in silence.
+    interruption::require_cleanup();
+    let result = shell.connection.finish(interruption::run(running));
+
     // A command that has finished despite SIGTERM or SIGHUP must still be the last one.
-    let termination = signals::unreported().filter(|failure| failure.exit != Exit::Interrupted);
-    let result = match (result, termination) {
-        (Ok(()), Some(failure)) => Err(failure),
-        (Err(failure), Some(Failure { exit, .. })) => Err(Failure { exit, ..failure }),
-        (result, None) => result,
-    };
-    drop(status_line);
-    if let Err(Failure { exit: exit @ (Exit::HungUp | Exit::Terminated), .. }) = &result {
-        // The shell exits after its report, which the same signal must not cut short.
-        activity.keep_until_exit();
-        shell.scripts.exit_code = Some(*exit as u8);
-    } else {
-        drop(activity);
+    if let Some(termination) = signals::return_to_shell() {
+        shell.scripts.exit_code = Some(termination.exit as u8);
+        let message = result.err().map_or(termination.message, |failure| failure.message);
+        return Err(Failure::new(termination.exit, message));
     }
     result?;
+
     // The command may have changed the schema.
     shell.refresh_schema();
     Ok(())

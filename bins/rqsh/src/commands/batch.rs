@@ -5,7 +5,7 @@ use rq_sql::token::tokens;
 use rq_terminal::failure::Failure;
 
 use super::{
-    admin::{Effect, run},
+    admin::run,
     arguments::{Arguments, split_words},
 };
 use crate::shell::Shell;
@@ -14,9 +14,7 @@ use crate::shell::Shell;
 pub(super) fn batch(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let words = words(arguments.rest).map_err(|reason| arguments.wrong(reason))?;
     let arguments = Arguments { words, ..arguments.clone() };
-    run(shell, &arguments, Effect::Imports, async |context, args: Batch| {
-        batch::run(context, &args).await
-    })
+    run(shell, &arguments, async |context, args: Batch| batch::run(context, &args).await)
 }
 
 /// Splits the flags into words. The statement is one word, and needs no quotes if it comes last.

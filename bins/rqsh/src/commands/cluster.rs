@@ -20,7 +20,7 @@ use rq_terminal::{
 use serde_json::Value;
 
 use super::{
-    admin::{Effect, execute, parse, run},
+    admin::{execute, parse, run},
     arguments::Arguments,
 };
 use crate::shell::Shell;
@@ -75,7 +75,7 @@ struct DumpArgs {
 /// `.status`.
 pub(super) fn status(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     match arguments.one()? {
-        None => run(shell, arguments, Effect::Reads, async |context, args: Status| {
+        None => run(shell, arguments, async |context, args: Status| {
             commands::monitoring::status::run(context, &args).await
         }),
         Some(key) => shell.print_part(paths::STATUS, key),
@@ -84,28 +84,28 @@ pub(super) fn status(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
 
 /// `.nodes`.
 pub(super) fn nodes(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Reads, async |context, _: NodesArgs| {
+    run(shell, arguments, async |context, _: NodesArgs| {
         commands::members::node::run(context, &Node::List).await
     })
 }
 
 /// `.leader`.
 pub(super) fn leader(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Reads, async |context, _: LeaderArgs| {
+    run(shell, arguments, async |context, _: LeaderArgs| {
         commands::members::leader::run(context, &Leader::Show).await
     })
 }
 
 /// `.ready`.
 pub(super) fn ready(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Reads, async |context, args: Health| {
+    run(shell, arguments, async |context, args: Health| {
         commands::monitoring::health::run(context, &args).await
     })
 }
 
 /// `.stepdown`.
 pub(super) fn stepdown(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Changes, async |context, args: StepdownArgs| {
+    run(shell, arguments, async |context, args: StepdownArgs| {
         let command = args.node.map_or(Leader::Stepdown, |node| Leader::Transfer { node });
         commands::members::leader::run(context, &command).await
     })
@@ -113,7 +113,7 @@ pub(super) fn stepdown(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
 
 /// `.remove`.
 pub(super) fn remove(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Changes, async |context, args: RemoveArgs| {
+    run(shell, arguments, async |context, args: RemoveArgs| {
         commands::members::node::run(
             context,
             &Node::Remove { node: args.node, force: args.force, if_exists: false },
@@ -124,21 +124,21 @@ pub(super) fn remove(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
 
 /// `.backup`.
 pub(super) fn backup(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Reads, async |context, args: BackupCreate| {
+    run(shell, arguments, async |context, args: BackupCreate| {
         commands::backup::create(context, &args).await
     })
 }
 
 /// `.restore`.
 pub(super) fn restore(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Changes, async |context, args: RestoreFrom| {
+    run(shell, arguments, async |context, args: RestoreFrom| {
         commands::restore::replace::restore(context, &args).await
     })
 }
 
 /// `.boot`.
 pub(super) fn boot(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Changes, async |context, args: Boot| {
+    run(shell, arguments, async |context, args: Boot| {
         commands::restore::replace::boot(context, &args).await
     })
 }
@@ -146,8 +146,7 @@ pub(super) fn boot(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
 /// `.load`.
 pub(super) fn load(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let Some((args, flags)) = parse::<Load>(arguments)? else { return Ok(()) };
-    let effect = if args.table.is_some() { Effect::Imports } else { Effect::Changes };
-    execute(shell, flags, effect, async |context| match &args.table {
+    execute(shell, flags, async |context| match &args.table {
         Some(table) => commands::rows::load(context, &args.file, table, &args.rows).await,
         None => commands::restore::replace::load(context, &args.file).await,
     })
@@ -157,7 +156,7 @@ pub(super) fn load(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
 pub(super) fn snapshot(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let entries = arguments.words.first().map(|word| word.parse());
     let Some(Ok(trailing_logs)) = entries else {
-        return run(shell, arguments, Effect::Changes, async |context, args: SnapshotArgs| {
+        return run(shell, arguments, async |context, args: SnapshotArgs| {
             commands::maintenance::snapshot::create(context, args.node.as_deref()).await
         });
     };
@@ -188,7 +187,7 @@ pub(super) fn dump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     if arguments.words.iter().any(|word| word.starts_with("--format")) {
         return Err(arguments.wrong("a dump is always SQL; .backup writes the other formats"));
     }
-    run(shell, arguments, Effect::Reads, async |context, args: DumpArgs| {
+    run(shell, arguments, async |context, args: DumpArgs| {
         let DumpArgs { mut backup, only } = args;
         backup.format = BackupFileFormat::Sql;
         backup.tables.extend(only);

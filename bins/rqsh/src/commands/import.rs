@@ -8,7 +8,7 @@ use rq_admin::{
 use rq_terminal::failure::Failure;
 
 use super::{
-    admin::{Effect, execute, parse, parser},
+    admin::{execute, parse, parser},
     arguments::Arguments,
     run::output_of,
 };
@@ -51,9 +51,7 @@ pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
     } else {
         parse_location(file.into()).map_err(|reason| arguments.wrong(reason))?
     };
-    execute(shell, flags, Effect::Imports, async |context| {
-        rows::load(context, &path, &table, &rows).await
-    })
+    execute(shell, flags, async |context| rows::load(context, &path, &table, &rows).await)
 }
 
 /// Completion candidates: the flags if `word` starts like one, otherwise the values of the flag before it.

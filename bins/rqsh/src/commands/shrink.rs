@@ -3,15 +3,10 @@
 use rq_admin::{cli::Shrink, commands::shrink};
 use rq_terminal::failure::Failure;
 
-use super::{
-    admin::{Effect, run},
-    arguments::Arguments,
-};
+use super::{admin::run, arguments::Arguments};
 use crate::shell::Shell;
 
 /// `.shrink`.
 pub(super) fn shrink(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Imports, async |context, args: Shrink| {
-        shrink::run(context, &args).await
-    })
+    run(shell, arguments, async |context, args: Shrink| shrink::run(context, &args).await)
 }

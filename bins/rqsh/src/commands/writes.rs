@@ -9,7 +9,7 @@ use rq_history::document::UndoOutcome;
 use rq_terminal::failure::{Exit, Failure};
 
 use super::{
-    admin::{Effect, execute, parse, run},
+    admin::{execute, parse, run},
     arguments::Arguments,
 };
 use crate::shell::Shell;
@@ -33,7 +33,7 @@ struct WritesArgs {
 
 /// `.writes`.
 pub(super) fn writes(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, Effect::Reads, async |context, args: WritesArgs| {
+    run(shell, arguments, async |context, args: WritesArgs| {
         let WritesArgs { table, key, mut list } = args;
         list.filters.tables.extend(table);
         list.row = key.or(list.row);
@@ -66,7 +66,7 @@ pub(super) fn undo(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     let is_dry_run = flags.dry_run;
     let mut outcome = UndoOutcome::Refused;
     let mut is_irreversible = false;
-    let mut result = execute(shell, flags, Effect::Changes, async |context| {
+    let mut result = execute(shell, flags, async |context| {
         let result = history::undo(context, &args).await;
         is_irreversible = result.as_ref().is_err_and(|error| error.is_irreversible);
         outcome = result.map_err(|error| error.failure)?;

@@ -299,7 +299,7 @@ fn open(shell: &Shell, keys: &Keys) -> rustyline::Result<LineEditor> {
 /// Runs items until one fails. `is_open` means that an unfinished statement follows them.
 fn run_items(shell: &mut Shell, items: &[(Item, bool)], is_open: bool) -> ControlFlow<()> {
     for (index, (item, is_vertical)) in items.iter().enumerate() {
-        shell.connection.clear_interrupt();
+        rq_terminal::signals::forget();
         let done = run_typed(shell, item, *is_vertical);
         // The file of `\g FILE` applies to this statement only, even if it returned no result.
         if items[..index]

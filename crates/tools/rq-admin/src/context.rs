@@ -10,7 +10,7 @@ use rq_blob::{encryption::Identities, split_query};
 use rq_client::{Client, Statement, TimeLimits};
 use rq_terminal::{
     failure::{Exit, Failure},
-    long_write, profile,
+    interruption, long_write, profile,
     progress::ProgressMode,
     report::{Format, Report, versioned},
     settings::Settings,
@@ -197,7 +197,7 @@ impl Context {
 
     /// Returns a client for long operations: it has no total timeout unless `--timeout` sets one.
     pub fn without_default_timeout(&self, client: &Client) -> Client {
-        client.with_total_limit(self.global.timeout)
+        long_write::waiting_client(client, self.global.timeout)
     }
 
     /// Prints a report in the chosen format, limited to `--fields`.
@@ -245,7 +245,10 @@ impl Context {
         requests: &[String],
     ) -> Result<bool, Failure> {
         if !self.global.dry_run {
-            return danger.map_or(Ok(()), |danger| self.consent.ask(change, danger)).map(|()| true);
+            if let Some(danger) = danger {
+                self.consent.ask(change, danger)?;
+            }
+            return self.begin_change().map(|()| true);
         }
         let consent = match danger {
             None => None,
@@ -267,6 +270,21 @@ impl Context {
             json!({ "dry_run": true, "change": change, "requests": requests, "consent": consent });
         self.print_unless_quiet(&Report { data, names: Vec::new(), text })?;
         self.end_dry_run(true).map(|()| false)
+    }
+
+    /// Marks the point after which a signal leaves the outcome open. [`Self::agree`] calls this.
+    ///
+    /// # Errors
+    /// A signal has already arrived.
+    pub(crate) fn begin_change(&self) -> Result<(), Failure> {
+        interruption::check()?;
+        interruption::set_default_remainder(if self.is_in_shell() {
+            "the change may still take effect, see .status. If rqctl query list shows a write, \
+             rqctl query cancel stops it"
+        } else {
+            "the change may still take effect"
+        });
+        Ok(())
     }
 
     /// Finishes a dry run after its report has been printed.

@@ -9,7 +9,7 @@
 //! - [`commands`]: one module per command;
 //! - [`rqlite`], [`cluster`]: the state of the cluster, which `rq-health` judges;
 //! - [`backup`]: finding, reading, writing and checking backups;
-//! - [`Context`], [`signals`]: connection, output, confirmation and interruption;
+//! - [`Context`]: connection, output and confirmation;
 //! - [`statistics`]: finding tables whose statistics are missing or outdated;
 //! - [`files`], [`unit_file`]: writing configuration files and systemd units;
 //! - [`cli`]: the argument types.
@@ -22,7 +22,6 @@ mod context;
 
 pub mod files;
 pub mod rqlite;
-pub mod signals;
 pub mod statistics;
 pub mod store_timeout;
 pub mod unit_file;

@@ -1,4 +1,4 @@
-//! Tells the user of a slow command that a long write holds up the cluster.
+//! Lets a command wait for a long write, and tells the user that such a write holds up the cluster.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -11,6 +11,15 @@ use tokio::time::sleep;
 
 /// How long a command runs before the first check, and between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How long a node may wait for a write if the user has set no timeout.
+const DEFAULT_WRITE_TIMEOUT: Duration = Duration::from_secs(3600);
+
+/// Returns a client that waits for a write as long as the user's `timeout` allows. With the node's
+/// default, a follower would report every long write as an unknown outcome.
+pub fn waiting_client(client: &Client, timeout: Option<Duration>) -> Client {
+    client.with_total_limit(timeout).with_server_timeout(timeout.unwrap_or(DEFAULT_WRITE_TIMEOUT))
+}
 
 /// Returns the long write that the client's host is running, if there is one.
 ///

@@ -17,11 +17,11 @@ mod script;
 mod tally;
 mod workload;
 
-use rq_admin::{Context, rqlite::RqliteNode, signals::unless_stopped};
+use rq_admin::{Context, rqlite::RqliteNode};
 use rq_client::{Client, Request, StatusCode};
 use rq_terminal::{
     failure::{Exit, Failure},
-    terminal,
+    interruption, terminal,
 };
 
 use self::{compare::Baseline, measure::measure, script::Delivery, workload::Table};
@@ -66,12 +66,10 @@ async fn compared(context: &Context, args: &BenchLoad) -> Result<(), Failure> {
         terminal::warn(&format!("the baseline was measured with different settings: {difference}"));
     }
     let environment = report::environment(&client).await?;
+    interruption::set_remainder("the benchmark was not completed");
     let measured = measure(context, &client, scripts, args, true);
-    let measured = if is_ours {
-        table.during(args.keep, measured).await?
-    } else {
-        unless_stopped(measured, "the benchmark was not completed").await?
-    };
+    let measured =
+        if is_ours { table.during(args.keep, measured).await? } else { measured.await? };
     let report = report::report(&measured, &settings, &environment, baseline.as_ref());
     context.print(&report)?;
     if let Some(first) = &measured.first_failure {

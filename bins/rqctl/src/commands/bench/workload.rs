@@ -4,11 +4,11 @@ use std::{fs, path::Path};
 
 use fastrand::Rng;
 use jiff::Timestamp;
-use rq_admin::signals::unless_stopped;
 use rq_api::params::Params;
 use rq_client::{Client, Statement};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, Cleanup},
     terminal,
 };
 
@@ -31,22 +31,22 @@ const TPCB_TABLES: [(&str, &str); 4] = [
 ];
 
 /// The uniquely named table of a built-in workload, for one run. TPC-B has four, whose names start with that name.
-#[derive(Debug)]
-pub(super) struct Table<'a> {
+#[derive(Clone, Debug)]
+pub(super) struct Table {
     name: String,
-    client: &'a Client,
+    client: Client,
     workload: Workload,
     /// The number of branches in TPC-B.
     scale: u64,
 }
 
-impl<'a> Table<'a> {
+impl Table {
     /// Chooses a name. Nothing is sent.
-    pub(super) fn new(client: &'a Client, workload: Workload, scale: u32) -> Self {
+    pub(super) fn new(client: &Client, workload: Workload, scale: u32) -> Self {
         let mut random = Rng::new();
         let suffix: String = (0..4).map(|_| random.lowercase()).collect();
         let name = format!("rqctl_bench_{}_{suffix}", Timestamp::now().as_second());
-        Self { name, client, workload, scale: scale.into() }
+        Self { name, client: client.clone(), workload, scale: scale.into() }
     }
 
     /// Creates the table, fills it if the workload reads, and runs `work`. Afterwards the table is dropped, even on failure,
@@ -63,19 +63,23 @@ impl<'a> Table<'a> {
             Workload::Tpcb => (format!("tables {}_*", self.name), "were"),
             _ => (format!("table {}", self.name), "was"),
         };
-        let rest = format!("{tables} may have been left behind");
-        unless_stopped(self.create(), &rest).await?;
-        let all = async {
-            self.fill().await?;
-            work.await
-        };
-        let done = unless_stopped(all, "the benchmark was not completed").await;
-        if is_kept {
-            terminal::say(&format!("{tables} {were} kept"));
-        } else if let Err(failure) = unless_stopped(self.remove(), &rest).await {
-            terminal::warn(&format!("{rest}: {}", failure.message));
-        }
-        done
+        let leftover = format!("{tables} may have been left behind");
+        interruption::set_remainder(&leftover);
+        self.create().await?;
+
+        let table = self.clone();
+        let mut removal = Cleanup::new(leftover, async move {
+            if is_kept {
+                terminal::say(&format!("{tables} {were} kept"));
+                return Ok(());
+            }
+            table.remove().await
+        });
+        interruption::set_remainder("the benchmark was not completed");
+        self.fill().await?;
+        let measured = work.await?;
+        removal.run().await;
+        Ok(measured)
     }
 
     /// The name and the columns of each table.

@@ -13,18 +13,16 @@ use std::{
     time::Duration,
 };
 
-use rq_admin::{Context, command_line, counted, signals};
+use rq_admin::{Context, command_line, counted};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     report::{Format, Report},
+    signals::{self, Action},
 };
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
-use tokio::{
-    net::UnixListener,
-    signal::unix::{SignalKind, signal},
-    time::sleep,
-};
+use tokio::{net::UnixListener, time::sleep};
 
 use self::{cluster::DemoCluster, layout::Layout};
 use crate::{cli::Demo, setup::files};
@@ -58,6 +56,8 @@ pub(super) async fn run(context: &Context, args: &Demo) -> Result<(), Failure> {
     if !context.agree("This starts a demo cluster on localhost", None, &[])? {
         return Ok(());
     }
+    interruption::set_remainder("the demo was stopped");
+    interruption::require_cleanup();
     // Fail here, before there is a temporary directory to remove.
     control::socket_path(args.port)?;
     let layout = Layout::open(args.dir.as_deref(), args.nodes.map(usize::from), args.port)?;
@@ -65,15 +65,15 @@ pub(super) async fn run(context: &Context, args: &Demo) -> Result<(), Failure> {
     let mut cluster = DemoCluster::launch(layout, rqd, &socket)?;
     let listener = control::listen(&socket)?;
     let failed = |error: io::Error| Failure::new(Exit::Failed, format!("the demo failed: {error}"));
-    // Before anything is printed, so that a script can stop the demo as soon as it has read the addresses.
-    let stops = StopSignals::catch().map_err(failed)?;
-    signals::unless_stopped(cluster.prepare(!args.empty), "the demo was stopped").await?;
+    cluster.prepare(!args.empty).await?;
     let mount =
         |directory| mount::DemoMount::start(directory, &cluster.layout, &CONNECTION_VARIABLES);
     let _mount = args.mount.as_deref().map(mount).transpose().map_err(failed)?;
     let report = report(&mut cluster, args);
     let shell = match rqsh {
         Some(rqsh) => {
+            // In the shell, Ctrl-C cancels a statement.
+            signals::set_action(signals::Signal::Interrupt, Action::Ignore);
             context.say(&report.text);
             Some(
                 open_shell(&rqsh, &cluster.shell_hosts().await)
@@ -86,7 +86,7 @@ pub(super) async fn run(context: &Context, args: &Demo) -> Result<(), Failure> {
         None => context.print(&report).map(|()| None)?,
     };
     cluster.processes.kill_after_crash(shell.as_ref().map(Child::id));
-    match supervise(&mut cluster, &listener, shell, stops).await.map_err(failed)? {
+    match supervise(&mut cluster, &listener, shell).await.map_err(failed)? {
         Some(status) if !status.success() => {
             let is_sql = status.code() == Some(Exit::Sql as i32);
             Err(Failure::new(
@@ -98,35 +98,18 @@ pub(super) async fn run(context: &Context, args: &Demo) -> Result<(), Failure> {
     }
 }
 
-/// The signals that end a demo.
-struct StopSignals {
-    interrupt: tokio::signal::unix::Signal,
-    terminate: tokio::signal::unix::Signal,
-}
-
-impl StopSignals {
-    fn catch() -> io::Result<Self> {
-        let (interrupt, terminate) = (SignalKind::interrupt(), SignalKind::terminate());
-        Ok(Self { interrupt: signal(interrupt)?, terminate: signal(terminate)? })
-    }
-}
-
 /// Serves requests until the shell exits or a signal arrives. Returns the shell's status in the first case.
 async fn supervise(
     cluster: &mut DemoCluster,
     listener: &UnixListener,
     mut shell: Option<Child>,
-    mut stops: StopSignals,
 ) -> io::Result<Option<ExitStatus>> {
-    let mut hangup = std::pin::pin!(signals::hung_up());
+    let mut stop = std::pin::pin!(interruption::stopped());
     loop {
         tokio::select! {
             // The failure of a client does not concern the demo.
             accepted = listener.accept() => drop(control::serve(accepted?.0, cluster).await),
-            // In the shell, Ctrl-C cancels a statement.
-            _ = stops.interrupt.recv(), if shell.is_none() => return Ok(None),
-            _ = stops.terminate.recv() => break,
-            () = &mut hangup => break,
+            _ = &mut stop => break,
             () = sleep(POLL_INTERVAL) => cluster.processes.reap(),
         }
         if let Some(status) = shell.as_mut().map(Child::try_wait).transpose()?.flatten() {

@@ -17,11 +17,11 @@ use ratatui::{
 use rq_admin::{
     Context,
     commands::activity::{sample::Sample, statements},
-    signals::unless_stopped,
 };
 use rq_client::Client;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     report::Format,
     terminal,
 };
@@ -58,7 +58,8 @@ pub(super) async fn run(context: &Context, once: bool) -> Result<(), Failure> {
             Failure::new(Exit::Failed, format!("cannot use the terminal: {error}"))
         })
     };
-    let result = LocalSet::new().run_until(unless_stopped(showing, "top has ended")).await;
+    interruption::set_remainder("top has ended");
+    let result = LocalSet::new().run_until(unless_stopped(Box::pin(showing))).await;
     // The terminal may be gone.
     drop(ratatui::try_restore());
     result

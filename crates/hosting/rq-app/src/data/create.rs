@@ -1,14 +1,12 @@
 //! `app create`: copies a local directory into the cluster, and moves the original aside.
 
-use rq_admin::{
-    Context, backup::catalog, cluster::applications::host_subcommand, command_line,
-    signals::unless_stopped,
-};
+use rq_admin::{Context, backup::catalog, cluster::applications::host_subcommand, command_line};
 use rq_api::status::friendly_bytes;
 use rq_compose::{Instance, OriginalContainers, Project};
 use rq_mount_protocol::directory::{AdminAction, Description, Inode, Publication, ROOT};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     terminal::{Danger, warn},
 };
 use rustix::process::{getegid, geteuid};
@@ -18,7 +16,7 @@ use super::{
     adoption::Adoption,
     local::{ASIDE, LocalFiles, processes_within},
     original::Original,
-    remote::{RETRY_INTERVAL, Remote},
+    remote::Remote,
     rollout,
     upload::StagedCopy,
     wal_space,
@@ -86,6 +84,7 @@ impl Creation<'_> {
         if !self.context.agree(&plan, None, &self.remote.requests())? {
             return Ok(());
         }
+        let _postponed = interruption::postpone();
         self.publish(&files, original, None).await?;
         original.map_or(Ok(()), |original| original.retire(&self.args.name))?;
         let directory = original.map_or("DIR".into(), |original| original.path.to_string_lossy());
@@ -117,15 +116,12 @@ impl Creation<'_> {
             return Ok(());
         }
         original.imports = Some(imports);
-        let stopping = async {
-            // The first pause installs the signal handlers, and the second lets them end the command.
-            tokio::task::yield_now().await;
-            let files = adoption.stop().and_then(|()| original.scan())?;
-            tokio::time::sleep(RETRY_INTERVAL).await;
-            Ok(files)
-        };
+
+        // A signal must not leave the project stopped.
+        let _postponed = interruption::postpone();
+
         let copying = async {
-            let files = unless_stopped(stopping, "nothing was created").await?;
+            let files = adoption.stop().and_then(|()| original.scan())?;
             warn_about(&files);
             Box::pin(self.publish(&files, Some(&original), Some(&adoption))).await.map(|()| files)
         };
@@ -203,8 +199,8 @@ impl Creation<'_> {
                 .await
                 .map(drop)
         };
-        let result =
-            unless_stopped(copying, "no local file was changed; run the command again").await;
+        interruption::set_remainder("no local file was changed; run the command again");
+        let result = unless_stopped(copying).await;
         staged.discard_if_failed(result).await
     }
 

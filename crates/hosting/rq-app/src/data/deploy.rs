@@ -12,7 +12,6 @@ use std::{
 use rq_admin::{
     Context,
     commands::restore::undo::{SavedData, UndoPlan},
-    signals::unless_stopped,
 };
 use rq_client::{Effect, Request, StatusCode};
 use rq_compose::{
@@ -23,6 +22,7 @@ use rq_compose::{
 use rq_mount_protocol::directory::{AdminAction, DeploymentChange, DeploymentRecord};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     terminal::{Danger, warn},
 };
 use serde_json::json;
@@ -85,9 +85,8 @@ pub(super) async fn deploy(context: &Context, args: &AppDeploy) -> Result<(), Fa
     let undo =
         Box::pin(commit(context, &remote, undo_plan, current_record.revision, record)).await?;
     shell_advice.inspect(|advice| context.say(advice));
-    let health =
-        unless_stopped(rollout::await_health(context, &remote), "the deployment is in effect")
-            .await;
+    interruption::set_remainder("the deployment is in effect");
+    let health = unless_stopped(rollout::await_health(context, &remote)).await;
     let host = health.map_err(|failure| with_undo(failure, &backup_advice, undo.as_deref()))?;
     let (text, data) = (
         format!("deployed {name}, which is healthy on {host}{backup_advice}"),
@@ -235,10 +234,15 @@ async fn commit(
             Box::pin(suspension::keep(context, remote, undo_plan, &WORDING)).await?,
         ))
     };
-    let (base, saved) = match unless_stopped(preparing, WORDING.nothing_done).await {
+
+    // A signal stops only the preparation, and must not leave the application stopped.
+    let _postponed = interruption::postpone();
+    interruption::set_remainder(WORDING.nothing_done);
+    let (base, saved) = match unless_stopped(preparing).await {
         Ok(kept) => kept,
         Err(failure) => return Err(suspension::resume(context, remote, failure).await),
     };
+    interruption::set_remainder("the deployment may still take effect");
     let deployed =
         match remote.administer(AdminAction::Deploy(DeploymentChange { record, base })).await {
             Ok(_) => Ok(()),

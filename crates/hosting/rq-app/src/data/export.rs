@@ -14,10 +14,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_admin::{Context, signals::unless_stopped};
+use rq_admin::Context;
 use rq_blob::{AtomicFile, TemporaryName};
 use rq_mount_protocol::directory::{FileRange, FileType, Inode, ROOT};
-use rq_terminal::{failure::Failure, progress::Progress, terminal::warn};
+use rq_terminal::{failure::Failure, interruption, progress::Progress, terminal::warn};
 use rustix::{
     fs::{Access, AtFlags, CWD, Timespec, Timestamps, access, statvfs, utimensat},
     io::Errno,
@@ -92,15 +92,14 @@ pub(super) async fn export(
     let progress =
         Progress::begin("exporting", Some(stored.tree.content_bytes()), context.progress());
     let mut export = Export { stored: &stored, progress, first_names: HashMap::new() };
-    let writing = async move {
-        let result = if is_tar {
-            export.write_tar(to).await
-        } else {
-            export.write_directory(to, if is_in_place { to } else { parent }).await
-        };
-        result.map_err(failed_at(to))
+    interruption::set_remainder("nothing was exported");
+    let result = if is_tar {
+        export.write_tar(to).await
+    } else {
+        export.write_directory(to, if is_in_place { to } else { parent }).await
     };
-    unless_stopped(writing, "nothing was exported").await?;
+    drop(export);
+    result.map_err(failed_at(to))?;
     let data = json!({ "name": source.name, "source": stored.origin, "to": name, "bytes": stored.tree.content_bytes() });
     context.done(&format!("exported {what}{advice}"), &name, data)
 }

@@ -3,10 +3,13 @@
 use rq_admin::{
     Context,
     commands::restore::undo::{SavedData, UndoPlan},
-    signals::unless_stopped,
 };
 use rq_mount_protocol::directory::{AdminAction, Publication};
-use rq_terminal::{failure::Failure, terminal::Danger};
+use rq_terminal::{
+    failure::Failure,
+    interruption::{self, unless_stopped},
+    terminal::Danger,
+};
 use serde_json::json;
 
 use super::{
@@ -76,8 +79,13 @@ pub(super) async fn restore(
             Box::pin(keep(context, &remote, plan, &WORDING)).await?,
         ))
     };
-    let result = match unless_stopped(Box::pin(preparing), WORDING.nothing_done).await {
+
+    // A signal stops only the preparation, and must not leave the application stopped.
+    let _postponed = interruption::postpone();
+    interruption::set_remainder(WORDING.nothing_done);
+    let result = match unless_stopped(Box::pin(preparing)).await {
         Ok((publication, saved)) => {
+            interruption::set_remainder("the files may still be restored");
             let published = remote.administer(AdminAction::Publish(publication)).await;
             SavedData::conclude(saved, context, published.map(drop)).await
         }

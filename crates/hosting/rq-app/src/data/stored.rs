@@ -9,7 +9,6 @@ use rq_admin::{
     Context,
     backup::{catalog, integrity::check_integrity, leftovers::ScratchDirectory},
     commands::restore::fetch::fetch_database,
-    signals::unless_stopped,
 };
 use rq_mount_protocol::{
     directory::{APPLICATION_ID, CHUNK_BYTES, Entry, FORMAT_VERSION, FileRange, FileType, Inode},
@@ -47,30 +46,26 @@ impl StoredDirectory {
         context: &Context,
         source: &AppSource,
     ) -> Result<(ScratchDirectory, Self), Failure> {
-        let opening = async {
-            let (scratch, database, origin) =
-                Box::pin(fetch_database(context, source.from.as_deref(), source.at.as_ref()))
-                    .await?;
-            check_integrity(&database, context.progress()).await?;
-            let readers = Readers::of_file(&database, scratch.path())
-                .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
-            let mut stored = Self {
-                origin,
-                tree: Tree::default(),
-                limit: 0,
-                local_patterns: Vec::new(),
-                deployment: None,
-                generated: HashMap::new(),
-                number: 0,
-                readers,
-            };
-            let used = stored.find(&source.name)?;
-            stored.tree = stored.read_tree(used)?;
-            stored.repair()?;
-            stored.deployment = stored.read_deployment()?;
-            Ok((scratch, stored))
+        let (scratch, database, origin) =
+            Box::pin(fetch_database(context, source.from.as_deref(), source.at.as_ref())).await?;
+        check_integrity(&database, context.progress()).await?;
+        let readers = Readers::of_file(&database, scratch.path())
+            .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
+        let mut stored = Self {
+            origin,
+            tree: Tree::default(),
+            limit: 0,
+            local_patterns: Vec::new(),
+            deployment: None,
+            generated: HashMap::new(),
+            number: 0,
+            readers,
         };
-        unless_stopped(opening, "nothing was changed").await
+        let used = stored.find(&source.name)?;
+        stored.tree = stored.read_tree(used)?;
+        stored.repair()?;
+        stored.deployment = stored.read_deployment()?;
+        Ok((scratch, stored))
     }
 
     /// Reads the settings of the directory, and returns the space that it uses.

@@ -10,6 +10,7 @@ use rq_admin::{
 use rq_mount_protocol::directory::{AdminAction, Description, DirectoryOutcome};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     progress::WaitIndicator,
     terminal::warn,
 };
@@ -43,7 +44,7 @@ pub(super) async fn plan_undo(
 /// that the kept state is complete.
 pub(super) async fn stop(context: &Context, remote: &Remote<'_>) -> Result<Description, Failure> {
     // A dropped SSH session must not leave the application stopped.
-    rq_admin::signals::ignore_hangups();
+    interruption::ignore_hangups();
     let mut indicator = WaitIndicator::begin(context.progress());
     while let DirectoryOutcome::Described(state) =
         remote.administer(AdminAction::Suspend(())).await?
@@ -83,7 +84,6 @@ pub(super) async fn keep(
     };
     kept.map(Some).map_err(|failure| {
         let advice = match failure.exit {
-            exit if exit.is_signal() => return failure,
             Exit::Unauthorized => "use the administrator's profile",
             _ => wording.advice,
         };

@@ -16,6 +16,7 @@ use rq_sql::sqlite_messages::is_lack_of_resources;
 use rq_sqlite::{AdoptError, ScriptError, needs_extension};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     progress::{Progress, ProgressMode, WithProgress},
 };
 
@@ -28,7 +29,6 @@ use crate::{
         inspector::{Digest, Kind},
         leftovers::ScratchDirectory,
     },
-    signals::{self, unless_stopped},
 };
 
 /// A database is written in chunks of this size.
@@ -84,7 +84,7 @@ pub(crate) async fn examine(
         });
         checking.await.unwrap_or_else(|panic| Err(Failure::new(Exit::Failed, panic.to_string())))
     };
-    match unless_stopped(work, "the backup was not read completely").await {
+    match work.await {
         Ok((database, input, checksum)) => {
             if input.is_without_wal() {
                 catalog::warn_about_ignored_wal(Path::new(&copy.path)).await;
@@ -99,7 +99,7 @@ pub(crate) async fn examine(
 
 /// Creates a temporary directory. Signals then no longer terminate the process before its removal.
 pub(crate) fn scratch() -> Result<ScratchDirectory, Failure> {
-    signals::defer();
+    interruption::require_cleanup();
     ScratchDirectory::create().map_err(|error| {
         Failure::new(Exit::Failed, format!("temporary directory (TMPDIR): {error}"))
     })

@@ -16,6 +16,7 @@ use std::{
 use rq_blob::timeout::bounded;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     status_line::Pause,
 };
 use tokio::time::{sleep, timeout};
@@ -24,7 +25,6 @@ use crate::{
     Context,
     backup::{catalog, spool::in_thread},
     cli::CronOptions,
-    signals::unless_stopped,
     store_timeout,
 };
 
@@ -56,8 +56,7 @@ const RUN_GAUGES: [(&str, &str); 3] = [
     ("duration_seconds", "Duration of the last run in seconds."),
 ];
 
-/// Runs `work` as `options` specify. A dry run ignores them. The slow steps of `work` must use
-/// [`unless_stopped`].
+/// Runs `work` as `options` specify. A dry run ignores them. A signal is a failure like any other.
 ///
 /// # Errors
 /// The first failure of the lock, the work, the metrics or the hook.
@@ -70,7 +69,7 @@ pub(crate) async fn run(
     if context.global.dry_run {
         return work.await.map(drop);
     }
-    let turn = unless_stopped(wait_for_turn(context, options), "the job has not started").await;
+    let turn = unless_stopped(wait_for_turn(context, options)).await;
     let began = Instant::now();
     let (lock, mut result) = match turn {
         // The run that holds the lock writes the metrics.
@@ -78,7 +77,7 @@ pub(crate) async fn run(
             return run_hook(options, job, Err(failure)).await;
         }
         Err(failure) => (None, Err(failure)),
-        Ok(lock) => (lock, work.await),
+        Ok(lock) => (lock, unless_stopped(work).await),
     };
     result = store_timeout::explain(result);
     if let Some(file) = &options.metrics {
@@ -166,12 +165,8 @@ async fn run_hook(
     let _pause = Pause::begin();
     // Standard output may be carrying the job's data.
     let running = in_thread(move |_| shell.stdout(io::stderr()).status());
-    let reason = match unless_stopped(
-        running,
-        "the --on-success or --on-failure command may still be running",
-    )
-    .await?
-    {
+    interruption::set_remainder("the --on-success or --on-failure command may still be running");
+    let reason = match unless_stopped(running).await? {
         Ok(status) if status.success() => return ended.map(drop),
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),

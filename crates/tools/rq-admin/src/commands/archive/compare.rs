@@ -47,6 +47,7 @@ pub async fn with_directory(
 }
 
 /// A restore point that a command has exempted from retention.
+#[derive(Clone)]
 pub(crate) struct HeldPoint {
     /// The name of the hold, which no other command shares.
     pub(crate) name: String,

@@ -14,7 +14,7 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::store::with;
-use crate::{Context, backup::integrity::scratch, counted, signals::unless_stopped};
+use crate::{Context, backup::integrity::scratch, counted};
 
 /// Why the search ended early.
 enum Stop {
@@ -50,8 +50,7 @@ pub(super) async fn find(
         }
         Err(Stop::Archive(error)) => Err(error),
     });
-    let Search { found, count, points, missing } =
-        unless_stopped(searching, "nothing was changed").await??;
+    let Search { found, count, points, missing } = searching.await??;
     drop(progress);
     let Some(point) = points.first() else {
         let extent = match found.tested == count {

@@ -12,6 +12,7 @@ use rq_blob::encryption::Identities;
 use rq_health::history::LogPosition;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     progress::Progress,
     report::Report,
     terminal::{Consent, Danger},
@@ -28,7 +29,6 @@ use crate::{
         leftovers::ScratchDirectory,
     },
     commands::restore::{file, hint::diff_hint},
-    signals::unless_stopped,
     store_timeout,
 };
 
@@ -205,7 +205,7 @@ impl ChosenPoint {
         let file = folder.join("database");
         // A run that was killed may have left the file.
         drop(fs::remove_file(&file));
-        let restored = unless_stopped(self.restore(context, &file), "nothing was changed").await;
+        let restored = unless_stopped(self.restore(context, &file)).await;
         let source = restored.and_then(|()| open_temporary(&file));
         // An open file stays readable after it is unlinked.
         drop(fs::remove_file(&file));
@@ -225,7 +225,7 @@ impl ChosenPoint {
     ) -> Result<(ScratchDirectory, PathBuf), Failure> {
         let folder = scratch()?;
         let file = folder.path().join("database");
-        unless_stopped(self.restore(context, &file), "nothing was changed").await?;
+        self.restore(context, &file).await?;
         Ok((folder, file))
     }
 
@@ -245,13 +245,13 @@ impl ChosenPoint {
         context.say(&self.describe_download());
         file::remove_if_empty(to);
         let rest = format!("to resume, run the command again with --at tx{}", self.plan.point.txid);
-        unless_stopped(self.restore(context, to), &rest).await?;
+        interruption::set_remainder(rest);
+        self.restore(context, to).await?;
         if checks {
-            let checked = unless_stopped(
-                check_integrity(to, context.progress()),
-                "the integrity check did not finish",
-            )
-            .await;
+            interruption::set_remainder(format!(
+                "{name} was restored as it was archived, but was not checked"
+            ));
+            let checked = check_integrity(to, context.progress()).await;
             checked.map_err(|failure| Failure {
                 message: format!("{name} was restored as it was archived, but {}", failure.message),
                 ..failure

@@ -2,7 +2,10 @@
 
 use std::net::TcpListener;
 
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    interruption::stopped,
+};
 use serde_json::json;
 
 use super::{
@@ -13,7 +16,6 @@ use crate::{
     Context,
     backup::temporary_node::{TemporaryNode, find_rqd},
     cli::ArchiveServe,
-    signals::stopped,
 };
 
 /// `archive serve`.
@@ -54,7 +56,7 @@ pub(super) async fn serve(context: &Context, args: &ArchiveServe) -> Result<(), 
         Err(node.relay_log(&rqd).await)
     };
     tokio::select! {
-        // Install the signal handlers before telling the user to press Ctrl-C.
+        // Catch the signal before telling the user to press Ctrl-C.
         biased;
         _ = stopped() => Ok(()),
         ended = serving => ended,

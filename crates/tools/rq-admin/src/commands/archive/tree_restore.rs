@@ -9,6 +9,7 @@ use rq_api::status::friendly_bytes;
 use rq_archive::{Archive, At, Error, Point};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     report::{Report, table},
     terminal::warn,
 };
@@ -24,9 +25,7 @@ use crate::{
     backup::{catalog, integrity::scratch},
     cli::{ArchiveUrl, RecoveryTarget, RestoreFrom},
     commands::restore::file,
-    counted,
-    signals::unless_stopped,
-    store_timeout,
+    counted, store_timeout,
 };
 
 /// What is done with the restore point of each database.
@@ -139,9 +138,8 @@ pub(super) async fn apply(
     at: Option<At>,
     action: RestoreAction,
 ) -> Result<Vec<(String, Point)>, Failure> {
-    let restoring =
-        async { Ok(tree.map(move |name, archive| apply_to(name, archive, at, &action)).await) };
-    let results = unless_stopped(restoring, "not all databases were restored").await?;
+    interruption::set_remainder("not all databases were restored");
+    let results = tree.map(move |name, archive| apply_to(name, archive, at, &action)).await;
     let (mut points, mut failures) = (Vec::new(), Vec::new());
     for (name, result) in tree.names.iter().zip(results) {
         match result {

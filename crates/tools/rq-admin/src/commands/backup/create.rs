@@ -17,6 +17,7 @@ use rq_client::{Client, Response, Statement};
 use rq_sql::tables::LIST_TABLES;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     progress::Progress,
     report::Report,
     results::{first_column_texts, first_rows},
@@ -46,7 +47,6 @@ use crate::{
     cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
     commands::cron::{self, JobOutput},
     rqlite::RqliteNode,
-    signals::unless_stopped,
     store_timeout,
 };
 
@@ -126,8 +126,8 @@ pub(in crate::commands) async fn save_unchecked(
     let client = context.without_default_timeout(client);
     let mut target = BackupOutput::open(&path, false).await?;
     let params = params(&args)?;
-    let downloading = download(context, &args, &params, &client, &mut target, time);
-    let manifest = unless_stopped(downloading, "nothing was changed").await?;
+    let manifest = download(context, &args, &params, &client, &mut target, time).await?;
+    let _postponed = interruption::postpone();
     finish(target, &path, false, &manifest).await.map(|()| path)
 }
 
@@ -154,6 +154,7 @@ async fn create_unless_recent(
     args: &BackupCreate,
     params: &Params,
 ) -> Result<JobOutput, Failure> {
+    interruption::set_remainder("no backup was made");
     if let Some(recent_backup) = recent_backup(context, args).await? {
         return Ok(recent_backup);
     }
@@ -165,11 +166,7 @@ async fn create_unless_recent(
                 let (number, seconds) = (args.retries - left + 1, pause.as_secs());
                 let plan = format!("retry {number} of {} in {seconds} s", args.retries);
                 context.say(&format!("{}; {plan}", failure.message));
-                let waited = async {
-                    sleep(pause).await;
-                    Ok(())
-                };
-                unless_stopped(waited, "no backup was made").await?;
+                sleep(pause).await;
                 pause = (pause * 2).min(MAX_RETRY_DELAY);
             }
             Err(failure) if failure.exit == Exit::NotReady && args.node.is_none() => {
@@ -187,8 +184,7 @@ async fn recent_backup(
     args: &BackupCreate,
 ) -> Result<Option<JobOutput>, Failure> {
     let Some(age) = args.max_age else { return Ok(None) };
-    let finding = job::find_recent(context, args, age);
-    let Some(copy) = unless_stopped(finding, "no backup was made").await? else { return Ok(None) };
+    let Some(copy) = job::find_recent(context, args, age).await? else { return Ok(None) };
     let age = catalog::age(copy.time(), catalog::now());
     let text = format!("nothing to do: {} is {age} old", copy.path);
     let data = json!({ "path": copy.path, "created": false, "bytes": copy.bytes });
@@ -259,12 +255,12 @@ async fn attempt(
 ) -> Result<JobOutput, Failure> {
     let time = catalog::now();
     let path = destination(args, time)?;
-    let opening = async {
-        client.prefer_ready_host().await;
-        let tables = find_tables(client, &args.tables).await?;
-        Ok((tables, BackupOutput::open(&path, args.force).await?))
-    };
-    let (tables, mut target) = unless_stopped(opening, "no backup was made").await?;
+    client.prefer_ready_host().await;
+    let tables = find_tables(client, &args.tables).await?;
+    let mut target = BackupOutput::open(&path, args.force).await?;
+
+    // A signal stops only the copying. The target is always either abandoned or finished.
+    let _postponed = interruption::postpone();
     let params = &Params { tables, ..params.clone() };
     let copying = Box::pin(async {
         // Only a backup that exists before the download is certain to be earlier.
@@ -278,7 +274,7 @@ async fn attempt(
         let lag = catalog::lag_warning(&manifest, &earlier).filter(|_| !is_preserved);
         Ok((manifest, admission.warning, lag))
     });
-    let (manifest, warning, lag) = match unless_stopped(copying, "no backup was made").await {
+    let (manifest, warning, lag) = match unless_stopped(copying).await {
         Ok(checked) => checked,
         Err(failure) => {
             if let Err(rest) = target.abandon().await {
@@ -287,7 +283,9 @@ async fn attempt(
             return Err(failure);
         }
     };
-    finish(target, &path, args.force, &manifest).await?;
+    interruption::set_remainder("the backup may have been written");
+    let finished = finish(target, &path, args.force, &manifest).await;
+    finished.inspect_err(|_| interruption::set_remainder("no backup was made"))?;
     if let Some(mode) = args.file_mode {
         catalog::set_mode(&path, mode)?;
     }

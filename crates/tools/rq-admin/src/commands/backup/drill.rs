@@ -12,6 +12,7 @@ use rq_rows::script::Script;
 use rq_sql::split::statements;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     progress::{Progress, WithProgress},
     report::{Report, table},
 };
@@ -34,7 +35,6 @@ use crate::{
     cli::BackupDrill,
     commands::restore::source::RestoreSource,
     counted,
-    signals::unless_stopped,
 };
 
 /// How much of a statement a report shows, in characters.
@@ -67,11 +67,7 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
     let (name, source) = match chosen {
         RestoreSource::Point(_) => {
             fetched = chosen.fetch(context).await?;
-            unless_stopped(
-                check_integrity(&fetched.path, context.progress()),
-                "it was not checked",
-            )
-            .await?;
+            check_integrity(&fetched.path, context.progress()).await?;
             let source = open(&fetched.path)?;
             warn_if_empty(&fetched.name, &source);
             (fetched.name.clone(), source)
@@ -99,8 +95,8 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
         }
         Ok(responses)
     };
-    let responses =
-        unless_stopped(asking, "the temporary node was removed; the backup was not checked").await;
+    interruption::set_remainder("the temporary node was removed; the backup was not checked");
+    let responses: Result<_, Failure> = asking.await;
     let result = match &responses {
         Ok(reasons) if reasons.iter().all(Option::is_none) => Some(TestResult::Passed),
         Ok(_) | Err(Failure { exit: Exit::Invalid, .. }) => Some(TestResult::DrillFailed),

@@ -64,6 +64,7 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     if !context.global.dry_run && !old.is_empty() {
         let change = format!("This permanently removes {count} ({bytes}) from {place}");
         context.consent.ask(&change, &Danger::Moderate)?;
+        context.begin_change()?;
         // Continue after an error, so that one locked object does not block the rest.
         let mut refusals = Vec::new();
         for decisions in &old {

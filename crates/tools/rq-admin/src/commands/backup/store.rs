@@ -5,13 +5,13 @@ use std::path::Path;
 use rq_blob::{BlobStore, Support};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     report::{Report, table},
 };
 use serde_json::json;
 
 use crate::{
-    Context, backup::cloud, cli::Store, commands::archive::store::location,
-    signals::unless_stopped, store_timeout,
+    Context, backup::cloud, cli::Store, commands::archive::store::location, store_timeout,
 };
 
 /// `store`.
@@ -31,8 +31,8 @@ pub async fn run(context: &Context, Store::Check { url }: &Store) -> Result<(), 
     )? {
         return Ok(());
     }
-    let checking = async { Ok(Box::pin(store.check()).await) };
-    let results = unless_stopped(checking, "objects named rq-check-… may be left").await?;
+    interruption::set_remainder("objects named rq-check-… may be left");
+    let results = Box::pin(store.check()).await;
     let (mut rows, mut data, mut failure) = (Vec::new(), Vec::new(), None);
     for (operation, support) in &results {
         let (result, detail) = match support {

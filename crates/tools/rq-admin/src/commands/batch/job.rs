@@ -12,6 +12,7 @@ use std::{
 use rq_api::params::Level;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::stopped,
     progress::Progress,
 };
 use tokio::time::{sleep, sleep_until};
@@ -27,7 +28,7 @@ use crate::commands::paced::{
     connection::{Connection, RequestError, integer},
     pace::{BatchCost, BatchSize, DEFAULT_BATCH_TIME, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
 };
-use crate::{Context, cli::Batch, signals::stopped};
+use crate::{Context, cli::Batch};
 
 const DEFAULT_ROWS_MAX: u32 = 20_000;
 const LAG_POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -23,6 +23,7 @@ use rq_client::Statement;
 use rq_sql::batch::BatchStatement;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     progress::Progress,
     terminal::{Danger, warn},
 };
@@ -35,7 +36,6 @@ use crate::{
     cli::Batch,
     cluster::wait_for_long_write,
     commands::cron::{self, JobOutput},
-    signals::{ignore_hangups, unless_stopped},
 };
 
 const GAUGES: [(&str, &str); 3] = [
@@ -69,8 +69,7 @@ async fn plan_and_run(context: &Context, args: &Batch, sql: &str) -> Result<JobO
     let mut pragmas = context.pragmas.clone();
     pragmas.extend(args.fk.then(|| Statement::new("PRAGMA foreign_keys = ON")));
     let mut connection = Connection::new(context.client()?, pragmas);
-    let planning = Box::pin(prepare(context, args, sql, &mut connection));
-    let plan = unless_stopped(planning, "nothing was changed").await?;
+    let plan = Box::pin(prepare(context, args, sql, &mut connection)).await?;
     if context.global.dry_run {
         context.print_unless_quiet(&report::dry_run(&plan))?;
         return context.end_dry_run(plan.rows != Some(0)).map(|()| JobOutput::default());
@@ -78,7 +77,11 @@ async fn plan_and_run(context: &Context, args: &Batch, sql: &str) -> Result<JobO
     if plan.position.range.is_some() {
         confirm(context, &plan)?;
     }
-    ignore_hangups();
+
+    // The job catches signals itself, and must get to say how to continue.
+    interruption::ignore_hangups();
+    interruption::set_remainder("the committed batches stay");
+    let _postponed = interruption::postpone();
     let progress = Progress::of_rows("batch", plan.rows, context.progress());
     let mut job = Job::new(context, args, connection, plan);
     let result = Box::pin(job.run(progress)).await;

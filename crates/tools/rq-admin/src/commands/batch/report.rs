@@ -4,6 +4,7 @@ use rq_health::FreePages;
 use rq_sql::batch::marker;
 use rq_terminal::{
     failure::Failure,
+    interruption::unless_stopped,
     report::{Format, Report},
 };
 use rq_text::{command_line, duration::GoDuration};
@@ -19,7 +20,6 @@ use super::{
 use crate::{
     cluster::{MEMBER_TIMEOUT, survey},
     commands::history::text::{grouped, quantity},
-    signals::unless_stopped,
 };
 
 /// From about this many rows on, an undo exceeds the limits of a node with 512 MiB.
@@ -91,7 +91,7 @@ async fn suggest_shrink(job: &Job<'_>) -> Option<(FreePages, String)> {
     if job.rows == 0 {
         return None;
     }
-    let surveying = unless_stopped(survey(&job.connection.client), "the survey was abandoned");
+    let surveying = unless_stopped(survey(&job.connection.client));
     let cluster = tokio::time::timeout(MEMBER_TIMEOUT * 2, surveying).await.ok()?.ok()?;
     let free = FreePages::of(&cluster).filter(FreePages::is_worth_shrinking)?;
     let command = if job.context.is_in_shell() {
@@ -195,7 +195,7 @@ async fn undo(job: &Job<'_>) -> Result<(String, Option<String>), String> {
         ));
     };
     let finding = RecordedJob::find(&job.connection.client, position);
-    let remark = match unless_stopped(finding, "the search was abandoned").await {
+    let remark = match unless_stopped(finding).await {
         Ok(RecordedJob { obstacle: Some(reason), .. }) => return Err(reason),
         Ok(recorded) if recorded.rows >= LARGE_UNDO_ROWS => Some(
             "Other writes wait for an undo, and its size is limited; to undo in parts, add --since, \

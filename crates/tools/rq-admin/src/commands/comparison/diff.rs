@@ -11,6 +11,7 @@ use std::{
 use rq_sqlite::{Comparison, DiffError, Difference};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     report::Format,
     terminal::{self, StandardOutput, printable},
 };
@@ -27,7 +28,6 @@ use crate::{
         archive::store::location,
         restore::{fetch::fetch_database, source::RestoreSource},
     },
-    signals::unless_stopped,
 };
 
 /// The word that names the cluster as a side.
@@ -71,8 +71,8 @@ pub async fn run(context: &Context, args: &Diff) -> Result<(), Failure> {
     )
     .map_err(|error| report::failure(&error))?;
     let options = args.clone();
-    let comparing = in_thread(move |_| compare(&comparison, &options, format));
-    let result = unless_stopped(comparing, "the comparison is incomplete").await?;
+    interruption::set_remainder("the comparison is incomplete");
+    let result = in_thread(move |_| compare(&comparison, &options, format)).await?;
     before.expect_unchanged().and(after.expect_unchanged())?;
     let difference = match result {
         // The reader has seen enough rows, as `head` does.

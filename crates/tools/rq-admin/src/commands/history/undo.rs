@@ -65,6 +65,9 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, UndoFai
     let client = context.without_default_timeout(&context.client()?);
     // The leader plans only once it has applied all writes, and does not wait long for that.
     Box::pin(wait_for_long_write(&client, context.global.timeout)).await?;
+    if !context.global.dry_run {
+        context.begin_change()?;
+    }
     let mut is_plan_shown = false;
     loop {
         let received = send(context, &client, &request).await?;

@@ -6,6 +6,7 @@ use rq_api::{duration::GoDuration, membership::MemberAction, params::Params};
 use rq_client::Client;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     progress::WaitIndicator,
     report::{Format, Report},
     terminal::{self, Danger},
@@ -27,7 +28,6 @@ use crate::{
     cli::{NodeState, Roll},
     cluster::{Cluster, ClusterRequests as _, Member},
     counted,
-    signals::{ignore_hangups, unless_stopped},
 };
 
 /// How much longer a hold lasts than the drain and the restart may take.
@@ -77,15 +77,16 @@ pub(super) async fn run(
     if !context.agree_connected(&change, Some(&Danger::Moderate), &commands).await? {
         return Ok(());
     }
-    ignore_hangups();
+    interruption::ignore_hangups();
+    interruption::set_remainder("no node was restarted");
     let baseline = match baseline {
         Some(baseline) => baseline,
         None => Baseline::of(&Box::pin(roll_findings::collect(client, &rated.cluster)).await),
     };
     let mut rollout =
         Rollout { context, client, args, within, baseline, pending, restarted: Vec::new() };
-    let result =
-        unless_stopped(Box::pin(rollout.restart_all()), "the current node may still restart").await;
+    interruption::set_remainder("the current node may still restart");
+    let result = unless_stopped(Box::pin(rollout.restart_all())).await;
     let names = rollout
         .restarted
         .iter()

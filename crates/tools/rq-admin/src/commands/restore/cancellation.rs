@@ -10,10 +10,10 @@ use rq_client::Client;
 use rq_terminal::{
     cancel,
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
+    signals,
     terminal::say,
 };
-
-use crate::signals::{self, unless_stopped};
 
 /// Ends an upload with an error after a signal, so that the node ignores what it has received.
 /// Ctrl-C also ends the program that feeds a pipe, and the end of its output must not count.
@@ -21,7 +21,7 @@ pub(super) struct InterruptibleReader<R>(R);
 
 impl<R> InterruptibleReader<R> {
     pub(super) fn new(reader: R) -> Self {
-        signals::defer();
+        interruption::require_cleanup();
         Self(reader)
     }
 }
@@ -34,14 +34,13 @@ impl<R: Read> Read for InterruptibleReader<R> {
 }
 
 /// Waits for `sending` a script. The first Ctrl-C cancels the script and waits for its outcome. A
-/// second one, or another signal, stops waiting and reports `rest`.
+/// second one, or another signal, stops waiting.
 pub(super) async fn send_cancellable_script(
     client: &Client,
     sending: impl Future<Output = Result<(), Failure>>,
-    rest: &str,
 ) -> Result<(), Failure> {
     let mut sending = pin!(sending);
-    match unless_stopped(sending.as_mut(), rest).await {
+    match unless_stopped(sending.as_mut()).await {
         Err(Failure { exit: Exit::Interrupted, .. }) => {}
         result => return result,
     }
@@ -57,7 +56,7 @@ pub(super) async fn send_cancellable_script(
             result = sending => result,
         }
     };
-    match unless_stopped(outcome, rest).await {
+    match unless_stopped(Box::pin(outcome)).await {
         Ok(()) => {
             say("the script was committed before Ctrl-C could cancel it");
             Ok(())

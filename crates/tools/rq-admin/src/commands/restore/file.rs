@@ -5,6 +5,7 @@ use std::{io, path::Path};
 use rq_blob::{AtomicFile, TemporaryName};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     progress::{Progress, WithProgress},
 };
 use serde_json::{Value, json};
@@ -16,7 +17,6 @@ use crate::{
         integrity::{check_integrity, write_database},
         spool::in_thread,
     },
-    signals::unless_stopped,
 };
 
 /// Checks that `to` names a local file that does not exist, or is empty.
@@ -77,15 +77,12 @@ pub(crate) async fn from_backup(
         inner: reader,
         progress: Progress::begin("restoring", length, context.progress()),
     };
-    let restoring = async {
-        in_thread(move |_| write_database(&source, kind, &mut reader, &temporary)).await??;
-        if checks {
-            check_integrity(file.temporary_path(), context.progress()).await
-        } else {
-            Ok(())
-        }
-    };
-    unless_stopped(restoring, "no file was written").await?;
+    interruption::set_remainder("no file was written");
+    interruption::require_cleanup();
+    in_thread(move |_| write_database(&source, kind, &mut reader, &temporary)).await??;
+    if checks {
+        check_integrity(file.temporary_path(), context.progress()).await?;
+    }
     remove_if_empty(to);
     file.commit_new().map_err(unwritable)?;
     report(context, to, checks, ("source", &json!(name)))

@@ -37,7 +37,6 @@ use crate::{
     cluster::{Cluster, ClusterRequests as _},
     commands::archive::tree_restore,
     counted,
-    signals::unless_stopped,
 };
 
 /// A table's row count in the backup and in the cluster. The outer `None` means that the table is missing, the inner
@@ -91,9 +90,8 @@ async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure>
     let defined = list_definitions(&examined.database).map_err(unreadable)?;
     let client = context.without_default_timeout(&client);
 
-    let querying =
-        async { Ok((count_in_cluster(&client).await?, definitions_of_cluster(&client).await?)) };
-    let (in_cluster, there) = unless_stopped(querying, "nothing was changed").await?;
+    let in_cluster = count_in_cluster(&client).await?;
+    let there = definitions_of_cluster(&client).await?;
     let mut differing = ObjectChange::in_text(&there, &defined);
     differing.sort_by_key(|change| (change.object().kind.as_str(), &change.object().name));
     let mut tables = BTreeMap::<String, RowCounts>::new();

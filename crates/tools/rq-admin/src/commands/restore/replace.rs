@@ -13,6 +13,7 @@ use rq_rows::migration::Refusal;
 use rq_sql::sqlite_messages;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     progress::{Progress, WithProgress},
     status_line::Phase,
     terminal::{Danger, warn},
@@ -42,7 +43,6 @@ use crate::{
     cli::{Boot, RestoreFrom},
     cluster::{Cluster, ClusterRequests as _, wait_for_long_write},
     commands::{archive::tree_restore, rows},
-    signals::{self, unless_stopped},
 };
 
 const UNCERTAIN_REPLACEMENT: &str =
@@ -123,7 +123,7 @@ pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
     match source.kind {
         Kind::Sql => {
             let source = without_down_sections(context, source)?;
-            stop_after_signal().await?;
+            interruption::check()?;
             client.prefer_ready_host().await;
             let danger = context.production.clone().map(Danger::Severe);
             run_script(context, &client, source, danger.as_ref()).await?;
@@ -136,14 +136,6 @@ pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
             replace(context, &client, &cluster, source, ReplaceOptions::default()).await
         }
     }
-}
-
-/// Fails if a signal has arrived while the source was read, which blocks the thread.
-async fn stop_after_signal() -> Result<(), Failure> {
-    if signals::unreported().is_none() {
-        return Ok(());
-    }
-    unless_stopped(std::future::pending(), "nothing was changed").await
 }
 
 /// Replaces the database, and waits until all reachable nodes have it. A restore point is
@@ -196,6 +188,7 @@ async fn replace(
     if !context.agree_connected(&change, danger.as_ref(), &requests).await? {
         return Ok(());
     }
+    interruption::set_remainder("nothing was changed");
     let name = source.name();
     let input = match source {
         RestoreSource::Point(point) => {
@@ -263,6 +256,8 @@ async fn commit(
 ) -> Result<(), Failure> {
     let (name, kind) = (source.name.clone(), source.kind);
     let kept = undo_plan.execute(context, client, danger, &[]).await?;
+    let _postponed = interruption::postpone();
+    interruption::set_remainder(UNCERTAIN_REPLACEMENT);
     let is_overtaken =
         async || Ok::<_, Failure>(danger.is_none() && count_objects(client).await? > 0);
     let replacing = async {
@@ -282,7 +277,7 @@ async fn commit(
             sent.map(|()| true)
         }
     };
-    let is_replaced = unless_stopped(replacing, UNCERTAIN_REPLACEMENT).await;
+    let is_replaced = unless_stopped(replacing).await;
     let undo = kept.conclude(context, is_replaced.clone().map(drop)).await?;
     match (is_replaced?, kind) {
         (false, _) => report_overtaken(context, &name, options),
@@ -300,22 +295,19 @@ async fn commit_staged(
     danger: Option<&Danger>,
 ) -> Result<(), Failure> {
     let name = source.name.clone();
-    let staging = Box::pin(stage(context, client, source));
-    let file = unless_stopped(staging, "nothing was changed").await?;
-    let replacing = Box::pin(async {
-        let kept = undo_plan.execute(context, client, danger, &[]).await?;
+    let mut file = Box::pin(stage(context, client, source)).await?;
+    let kept = Box::pin(undo_plan.execute(context, client, danger, &[])).await?;
+
+    // From here on, every report must include the undo.
+    let _postponed = interruption::postpone();
+    interruption::set_remainder(UNCERTAIN_REPLACEMENT);
+    let committing = async {
         let _phase = Phase::begin("replacing the database");
-        let mark = kept.mark;
-        let committing =
-            async { file.commit(mark).await.map_err(|error| refusal(error, &name, Exit::Invalid)) };
-        let committed = unless_stopped(committing, UNCERTAIN_REPLACEMENT).await;
-        kept.conclude(context, committed).await
-    });
-    let replaced = replacing.await;
-    if replaced.is_err() {
-        file.release().await;
-    }
-    report_replaced(context, client, name, replaced?).await
+        file.commit(kept.mark).await.map_err(|error| refusal(error, &name, Exit::Invalid))
+    };
+    let committed = unless_stopped(Box::pin(committing)).await;
+    let undo = kept.conclude(context, committed).await?;
+    report_replaced(context, client, name, undo).await
 }
 
 async fn stage(
@@ -425,13 +417,15 @@ async fn run_script(
     if !context.agree_connected(&change, danger, &[format!("POST {}", paths::LOAD)]).await? {
         return Ok(());
     }
-    let rest = "the cluster may still run the script: wait, and check the result before you retry";
+    interruption::set_remainder(
+        "the cluster may still run the script: wait, and check the result before you retry",
+    );
     let is_dump = source.coverage != Coverage::Unknown;
     let sending = Box::pin(send_script(context, client, source, None));
     let sent = if context.is_in_shell() {
-        send_cancellable_script(client, sending, rest).await
+        send_cancellable_script(client, sending).await
     } else {
-        unless_stopped(sending, rest).await
+        sending.await
     };
     sent.map_err(|mut failure| {
         if is_dump && sqlite_messages::is_name_taken(&failure.message) {

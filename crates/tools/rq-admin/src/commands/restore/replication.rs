@@ -6,14 +6,12 @@ use rq_api::params::{Level, Params};
 use rq_client::{Client, Statement};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     status_line::Phase,
 };
 use tokio::time::{sleep, timeout};
 
-use crate::{
-    cluster::{Cluster, ClusterRequests as _, Member},
-    signals::unless_stopped,
-};
+use crate::cluster::{Cluster, ClusterRequests as _, Member};
 
 /// How long the members may take to apply a change after the leader has.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(10 * 60);
@@ -60,11 +58,10 @@ pub(crate) async fn wait_for_replication(client: &Client) -> Result<Replication,
         let late = |_| Failure::new(Exit::NotReady, message);
         timeout(REPLICATION_TIMEOUT, spread(client)).await.map_err(late)
     };
-    unless_stopped(
-        waiting,
+    interruption::set_remainder(
         "the leader has applied the change, and the other nodes are catching up",
-    )
-    .await
+    );
+    unless_stopped(waiting).await
 }
 
 /// The index of the last log entry, from a strong read, since the leader may not be directly reachable.

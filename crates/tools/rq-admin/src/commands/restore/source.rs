@@ -23,7 +23,6 @@ use crate::{
         restore::{self, ChosenPoint},
         target, tree_restore,
     },
-    signals::unless_stopped,
 };
 
 /// The data that a command restores. The backup is a [`ChosenBackup`] at first, and a [`BackupInput`] once it is open.
@@ -196,7 +195,7 @@ impl RestoreSource<BackupInput> {
                 let writing = in_thread(move |_| {
                     write_database(&input.name, input.kind, &mut reader, &path).map(|()| path)
                 });
-                (directory, unless_stopped(writing, "nothing was changed").await??)
+                (directory, writing.await??)
             }
         };
         Ok(FetchedDatabase { name, description, path, directory })

@@ -7,11 +7,9 @@ use std::time::Duration;
 
 use rq_api::{paths, status::Release};
 use rq_client::{Client, Effect, Error, Request, Upload};
+use rq_terminal::{failure::Failure, interruption::Cleanup};
 use serde::Deserialize;
-use tokio::{
-    task::JoinHandle,
-    time::{sleep, timeout},
-};
+use tokio::{task::JoinHandle, time::sleep};
 
 use super::undo::{UndoPlan, runs_at_least};
 use crate::cluster::Cluster;
@@ -50,12 +48,14 @@ struct Receipt {
     warnings: Vec<String>,
 }
 
-/// A file that the cluster has checked and stored. It is renewed until it is released or dropped.
+/// A file that the cluster has checked and stored. It is renewed until it is dropped.
 pub(super) struct StagedFile {
     client: Client,
     /// The path and query of a renewal.
     target: String,
     renewals: JoinHandle<()>,
+    /// Removes the file, unless it has replaced the database.
+    removal: Cleanup,
     /// What the check of the file could not verify.
     pub(super) warnings: Vec<String>,
 }
@@ -75,22 +75,20 @@ impl StagedFile {
             .map_err(|error| response.lost(format!("invalid response: {error}")))?;
         let target = format!("{}?token={token}", paths::STAGE);
         let renewals = tokio::spawn(renew(client.clone(), target.clone()));
-        Ok(Self { client, target, renewals, warnings })
+        let removing = notify(client.clone(), format!("{target}&release"));
+        let removal = Cleanup::new("the uploaded file stays until it expires", removing);
+        Ok(Self { client, target, renewals, removal, warnings })
     }
 
     /// Replaces the database with the file, unless anything was written since the hold returned `mark`.
-    pub(super) async fn commit(&self, mark: Option<u64>) -> Result<(), Error> {
+    pub(super) async fn commit(&mut self, mark: Option<u64>) -> Result<(), Error> {
         let condition = mark.map_or_else(String::new, |mark| format!("&unless_changed={mark}"));
         let target = format!("{}&commit{condition}", self.target);
         let request =
             Request { patience: Some(WORK_TIMEOUT), ..Request::post(target, Upload::empty()) };
-        self.client.send(request).await?.accept().await.map(drop)
-    }
-
-    /// Removes the file, unless it has replaced the database. If the request fails, the file expires.
-    pub(super) async fn release(self) {
-        self.renewals.abort();
-        notify(&self.client, format!("{}&release", self.target)).await;
+        self.client.send(request).await?.accept().await?;
+        self.removal.dismiss();
+        Ok(())
     }
 }
 
@@ -103,13 +101,14 @@ impl Drop for StagedFile {
 async fn renew(client: Client, target: String) {
     loop {
         sleep(RENEWAL_INTERVAL).await;
-        notify(&client, target.clone()).await;
+        drop(notify(client.clone(), target.clone()).await);
     }
 }
 
 /// Sends a request whose failure only lets the file expire.
-async fn notify(client: &Client, target: String) {
+async fn notify(client: Client, target: String) -> Result<(), Failure> {
     // Like a read, the request may be repeated on another node.
     let request = Request { effect: Effect::Read, ..Request::post(target, Upload::empty()) };
-    drop(timeout(RESPONSE_TIMEOUT, client.send(request)).await);
+    client.with_total_limit(Some(RESPONSE_TIMEOUT)).send(request).await?;
+    Ok(())
 }

@@ -15,6 +15,7 @@ use rq_sql::{literal::quote_text, schema::ObjectKind};
 use rq_sqlite::{RestoreImpact, TableRestore, TableRows};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     progress::{Progress, WithProgress},
     report::Report,
     results::first_rows,
@@ -37,7 +38,6 @@ use crate::{
     cli::RestoreFrom,
     cluster::survey,
     counted,
-    signals::unless_stopped,
 };
 
 /// A source as a local file, and what is to be restored from it.
@@ -169,21 +169,25 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     if !context.agree_connected(&change, danger.as_ref(), &undo_plan.requests(paths::LOAD)).await? {
         return Ok(());
     }
+    interruption::set_remainder("nothing was changed");
     let saved: Vec<_> = saved.iter().map(String::as_str).collect();
     let kept = undo_plan.execute(context, &client, danger.as_ref(), &saved).await?;
     context.say(&format!("restoring {summary}; writes wait meanwhile"));
-    let rest = "the tables may still be restored: wait, then check them";
+
+    // From here on, every report must include the undo.
+    let _postponed = interruption::postpone();
+    interruption::set_remainder("the tables may still be restored: wait, then check them");
     let sending = async {
         selection.expect_no_new_table(&client).await?;
         send(context, &client, &selection, kept.mark).await
     };
-    let sent = unless_stopped(sending, rest).await;
+    let sent = unless_stopped(sending).await;
     let undo = kept.conclude(context, sent).await?;
     let spread = wait_for_replication(&client)
         .await
         .map_err(|failure| with_undo(failure, undo.as_deref()))?;
     let tables = restore.new_name.clone().map_or_else(|| restore.tables.clone(), |name| vec![name]);
-    let violations = check_foreign_keys(&client, &tables).await;
+    let violations = unless_stopped(check_foreign_keys(&client, &tables)).await;
     let violations = violations
         .inspect_err(|it| warn(&format!("foreign keys were not checked: {}", it.message)))
         .ok();

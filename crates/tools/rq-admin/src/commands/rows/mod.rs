@@ -31,6 +31,7 @@ use rq_client::Client;
 use rq_rows::{FileError, FileFormat, FormatOptions};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, stopped},
     report::Format,
 };
 use serde_json::json;
@@ -44,12 +45,7 @@ use self::{
     table::Table,
 };
 use super::restore::replication::wait_for_replication;
-use crate::{
-    Context,
-    backup::spool,
-    cli, counted,
-    signals::{ignore_hangups, stopped},
-};
+use crate::{Context, backup::spool, cli, counted};
 
 /// How many bytes are read to detect a file's format.
 const HEAD_BYTES: u64 = 64 << 10;
@@ -71,14 +67,11 @@ pub async fn load(
     table: &str,
     rows: &cli::Rows,
 ) -> Result<(), Failure> {
-    let client = context.client()?;
+    interruption::set_remainder("nothing was changed");
+    let client = context.without_default_timeout(&context.client()?);
     client.prefer_ready_host().await;
     let rejects = rows.rejects.as_deref().map(Rejects::new).transpose()?;
-    let mut stop = pin!(stopped());
-    let (job, file, checked) = tokio::select! {
-        ready = prepare(context, &client, path, table, rows) => ready?,
-        failure = &mut stop => return Err(Failure::new(failure.exit, "stopped; nothing was changed")),
-    };
+    let (job, file, checked) = prepare(context, &client, path, table, rows).await?;
     let table = &checked.table;
     if context.global.dry_run {
         context.print(&preview::report(&checked, rows.existing.is_some()))?;
@@ -98,8 +91,9 @@ pub async fn load(
             context.say(text.trim_end());
         }
     };
-    ignore_hangups();
+    interruption::ignore_hangups();
     if let Some(creation) = &creation {
+        interruption::set_remainder("no row was inserted, but the table may still be created");
         send::create(&client, table).await?;
         say(format!("{creation}\n{}", preview::listed(&notes)));
     }
@@ -108,7 +102,8 @@ pub async fn load(
     let mut sender = Sender::new(&client, &job, rejects);
     // An existing table's notes follow the result, or precede the error.
     let later = if is_new { String::new() } else { preview::listed(&notes) };
-    sender.run(file, checked, stop).await.inspect_err(|_| say(later.clone()))?;
+    interruption::set_remainder("some rows may have been inserted");
+    sender.run(file, checked, pin!(stopped())).await.inspect_err(|_| say(later.clone()))?;
     let (done, skipped, refused) = (sender.done - sender.skipped, sender.skipped, sender.refused);
     let how = if rows.existing == Some(cli::Existing::Update) { "or updated in" } else { "into" };
     let mut text = format!("{} inserted {how} table {name}", counted(done, "row"));

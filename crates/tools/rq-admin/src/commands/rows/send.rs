@@ -48,7 +48,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const REPORTED_REJECTS_MAX: u64 = 10;
 
 /// A future that completes when the load must stop early.
-pub(super) type Stop<'a> = Pin<&'a mut (dyn Future<Output = Failure> + Send)>;
+pub(super) type Stop<'a> = Pin<&'a mut dyn Future<Output = Failure>>;
 
 /// The rows of one request.
 #[derive(Default)]

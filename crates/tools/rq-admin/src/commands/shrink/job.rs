@@ -14,6 +14,7 @@ use rq_api::{
 use rq_client::{Client, Effect, Error, Request};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::stopped,
     progress::Progress,
     terminal::warn,
 };
@@ -28,7 +29,6 @@ use crate::{
         connection::{Connection, unexpected_response},
         pace::{BatchCost, BatchSize, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
     },
-    signals::stopped,
 };
 
 /// The default of `--batch-time`. It is shorter than that of `batch`, because a step writes many

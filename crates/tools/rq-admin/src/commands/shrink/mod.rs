@@ -9,7 +9,7 @@ mod report;
 use std::time::Duration;
 
 use rq_api::shrink::{Phase, ShrinkRequest, ShrinkResponse};
-use rq_terminal::{failure::Failure, terminal::Danger};
+use rq_terminal::{failure::Failure, interruption, terminal::Danger};
 
 use self::job::Job;
 use crate::{
@@ -21,7 +21,6 @@ use crate::{
         cron::{self, JobOutput},
         paced::{connection::Connection, pace::Retries},
     },
-    signals::unless_stopped,
 };
 
 const GAUGES: [(&str, &str); 4] = [
@@ -45,8 +44,7 @@ pub async fn run(context: &Context, args: &Shrink) -> Result<(), Failure> {
 
 async fn plan_and_run(context: &Context, args: &Shrink) -> Result<JobOutput, Failure> {
     let mut connection = Connection::new(context.client()?, Vec::new());
-    let planning = Box::pin(plan(context, args, &mut connection));
-    let plan = unless_stopped(planning, "nothing was changed").await?;
+    let plan = Box::pin(plan(context, args, &mut connection)).await?;
     let has_work = plan.phase != Phase::Done;
     if has_work {
         job::warn_about_damage(&plan.damaged);
@@ -55,6 +53,9 @@ async fn plan_and_run(context: &Context, args: &Shrink) -> Result<JobOutput, Fai
         context.print_unless_quiet(&report::dry_run(&plan))?;
         return context.end_dry_run(has_work).map(|()| JobOutput::default());
     }
+
+    // The job catches signals itself, and must get to say how to continue.
+    let _postponed = interruption::postpone();
     let mut job = Job::new(context, args, connection, plan);
     let mut result = Ok(());
     if has_work {
@@ -64,6 +65,7 @@ async fn plan_and_run(context: &Context, args: &Shrink) -> Result<JobOutput, Fai
         }
         // No row changes, so even a production cluster needs no more than a yes.
         context.consent.ask(&change, &Danger::Moderate)?;
+        context.begin_change()?;
         result = Box::pin(job.run()).await;
     }
     Box::pin(report::conclude(&job, result)).await?;

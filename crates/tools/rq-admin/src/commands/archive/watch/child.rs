@@ -7,14 +7,16 @@ use std::{
     thread,
 };
 
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    interruption,
+    signals::{self, Action},
+};
 use rustix::process::{
     Pid, Signal, WaitOptions, kill_process, test_kill_process_group, wait, waitpid,
 };
 use signal_hook::iterator::{SignalsInfo, exfiltrator::WithRawSiginfo};
 use tokio::sync::mpsc::{self, UnboundedReceiver};
-
-use crate::signals::ignore_hangups;
 
 /// The signals that are caught. All but the first are forwarded.
 const SIGNALS: [Signal; 8] = [
@@ -50,18 +52,22 @@ impl Child {
     /// Starts the command, if there is one, without the environment variable `secret`.
     pub(super) fn start(command: &[OsString], secret: &str) -> Result<Option<Self>, Failure> {
         let Some((program, arguments)) = command.split_first() else { return Ok(None) };
-        // SIGHUP now belongs to the command, and must not cut short the archiving of its last changes.
-        ignore_hangups();
-        let start = || {
-            let signals = catch_signals()?;
-            let child = Command::new(program).args(arguments).env_remove(secret).spawn()?;
-            Ok(Some(Self { id: Pid::from_child(&child), signals, code: None }))
-        };
-        start().map_err(|error: io::Error| {
+        let failed = |error: io::Error| {
             let exit =
                 if error.kind() == io::ErrorKind::NotFound { Exit::NotFound } else { Exit::Failed };
             Failure::new(exit, format!("{} cannot be started: {error}", program.display()))
-        })
+        };
+
+        // The signals now belong to the command. SIGHUP does so even after its exit, and must not
+        // cut short the archiving of its last changes.
+        let signals = catch_signals().map_err(failed)?;
+        interruption::ignore_hangups();
+        set_stop_actions(Action::Ignore);
+        interruption::check()?;
+
+        let child =
+            Command::new(program).args(arguments).env_remove(secret).spawn().map_err(failed)?;
+        Ok(Some(Self { id: Pid::from_child(&child), signals, code: None }))
     }
 
     /// Forwards signals until the command exits, and returns its exit code.
@@ -69,6 +75,7 @@ impl Child {
     pub(super) async fn wait(&mut self) -> Result<u8, Failure> {
         loop {
             if let Some(code) = self.code {
+                set_stop_actions(Action::Cancel);
                 return Ok(code);
             }
             let CaughtSignal { signal, is_from_terminal } =
@@ -107,6 +114,12 @@ impl Child {
         }
         Ok(None)
     }
+}
+
+/// Sets what Ctrl-C and SIGTERM do to the watcher itself.
+fn set_stop_actions(action: Action) {
+    signals::set_action(signals::Signal::Interrupt, action);
+    signals::set_action(signals::Signal::Terminate, action);
 }
 
 fn catch_signals() -> io::Result<UnboundedReceiver<CaughtSignal>> {

@@ -17,6 +17,7 @@ use rq_archive::{Archive, FileProgress, Selection, WatchOptions, Watcher};
 use rq_outbound::Heartbeat;
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, stopped, unless_stopped},
     terminal,
 };
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -34,11 +35,14 @@ use crate::{
     backup::{encryptor::recipients, spool::in_thread},
     cli::{ArchiveWatch, StaleAction},
     counted,
-    signals::{forget_deferred, stopped, unless_stopped},
 };
 
 /// The time limit for archiving the last changes at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// What a signal leaves behind once archiving has begun.
+const UNFINISHED: &str = "the last changes may not be archived";
+
 const HEARTBEAT_VARIABLE: &str = "RQ_HEARTBEAT_URL";
 
 /// A watcher that has locked its directory, and started its command.
@@ -74,9 +78,9 @@ pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<u8, 
     )? {
         return Ok(0);
     }
+    interruption::set_remainder("nothing was archived");
     let scratch = if args.overlap {
-        let taking = Scratch::take_if_vacant(&options.settings.scratch);
-        unless_stopped(taking, "nothing was archived").await?
+        Scratch::take_if_vacant(&options.settings.scratch).await?
     } else {
         Some(Scratch::take(&options.settings.scratch)?)
     };
@@ -121,8 +125,8 @@ async fn prepare(
         );
     }
     let (archive, options) = (archive.clone(), options.clone());
-    let creating = in_thread(move |_| Watcher::new(archive, options, origins));
-    unless_stopped(creating, "nothing was archived").await
+    interruption::set_remainder("nothing was archived");
+    in_thread(move |_| Watcher::new(archive, options, origins)).await
 }
 
 /// Waits until the other watcher has gone. Breaks with the exit code if this one ends first, and
@@ -133,16 +137,15 @@ async fn wait_for_turn(
 ) -> Result<ControlFlow<u8, Scratch>, Failure> {
     let path = &options.settings.scratch;
     let Some(child) = child else {
-        let inherited = unless_stopped(async { Ok(Scratch::inherit(path).await) }, "").await;
+        let inherited = unless_stopped(async { Ok(Scratch::inherit(path).await) }).await;
         return Ok(inherited.map_or(ControlFlow::Break(0), ControlFlow::Continue));
     };
     let code = tokio::select! {
         scratch = Scratch::inherit(path) => return Ok(ControlFlow::Continue(scratch)),
         code = child.wait() => code?,
     };
-    let scratch =
-        unless_stopped(Scratch::take_if_vacant(path), "the last changes may not be archived")
-            .await?;
+    interruption::set_remainder(UNFINISHED);
+    let scratch = Scratch::take_if_vacant(path).await?;
     Ok(scratch.map_or(ControlFlow::Break(code), ControlFlow::Continue))
 }
 
@@ -232,10 +235,7 @@ async fn until_end(
     monitor: &Monitor,
 ) -> Result<u8, Failure> {
     if let Some(mut child) = child {
-        let code = child.wait().await;
-        // A signal for the command must not keep its last commits from being archived.
-        forget_deferred();
-        return code;
+        return child.wait().await;
     }
     if !args.once {
         let is_refused = |state: &WatchState| {
@@ -287,7 +287,8 @@ async fn finish(
     monitor.close();
     let limit = context.timeout_or(None, if args.once { Duration::MAX } else { FLUSH_TIMEOUT });
     let settling = async { Ok(timeout(limit, monitor.wait_until(is_settled)).await.is_ok()) };
-    unless_stopped(settling, "the last changes may not be archived").await?;
+    interruption::set_remainder(UNFINISHED);
+    unless_stopped(settling).await?;
     let (state, name, url) =
         (monitor.state(), args.path.display().to_string(), archive.to_string());
     check_complete(args, &state)?;

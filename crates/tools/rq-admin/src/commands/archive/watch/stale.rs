@@ -19,7 +19,6 @@ use crate::{
     cli::StaleAction,
     command_line,
     commands::archive::tree::ArchiveTree,
-    signals::unless_stopped,
 };
 
 /// Compares the databases with their archives. Returns the origins of those that stay in place.
@@ -29,11 +28,9 @@ pub(super) async fn check(
     action: StaleAction,
     identity: Option<&Path>,
 ) -> Result<BTreeMap<String, FileOrigin>, Failure> {
-    let mut origins =
-        unless_stopped(examine(archive, options, action), "nothing was changed").await?;
+    let mut origins = examine(archive, options, action).await?;
     if action != StaleAction::Warn {
-        unless_stopped(require_behind(archive, options, &origins, identity), "nothing was changed")
-            .await?;
+        require_behind(archive, options, &origins, identity).await?;
     }
     let stale = origins
         .iter()

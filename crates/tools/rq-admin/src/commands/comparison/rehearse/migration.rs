@@ -10,6 +10,7 @@ use std::{
 use rq_rows::migration::Refusal;
 use rq_terminal::{
     failure::{Exit, Failure},
+    signals::{self, Action, Signal},
     terminal::warn,
 };
 
@@ -30,10 +31,7 @@ use crate::{
         temporary_node::{TemporaryNode, find_program},
     },
     cli::Rehearse,
-    signals::{stopped, unless_stopped},
 };
-
-pub(super) const INTERRUPTED: &str = "the copy was removed";
 
 pub(super) enum Migration {
     /// Scripts, each of which runs as under `load`.
@@ -64,7 +62,7 @@ impl Migration {
         if io::stdin().is_terminal() || context.global.dry_run {
             return Ok((Self::shell(None)?, None));
         }
-        let reading = unless_stopped(in_thread(|_| PipedScript::read()), "nothing was rehearsed");
+        let reading = in_thread(|_| PipedScript::read());
         let script = reading.await?.map_err(|error| match error.kind() {
             _ if Refusal::of(&error).is_some() => {
                 Failure::new(Exit::Invalid, format!("{error}. Nothing was run"))
@@ -115,8 +113,7 @@ impl Migration {
         }
         let mut scripts = Vec::new();
         for input in inputs {
-            let saving = SavedScript::save(context, input);
-            scripts.push(unless_stopped(saving, "nothing was rehearsed").await?);
+            scripts.push(SavedScript::save(context, input).await?);
         }
         Ok(Self::Scripts(scripts))
     }
@@ -161,14 +158,13 @@ impl Migration {
         match self {
             Self::Scripts(scripts) => {
                 for script in scripts {
-                    unless_stopped(script.load(context, &node.client), INTERRUPTED).await?;
+                    script.load(context, &node.client).await?;
                 }
                 Ok(())
             }
             Self::Tool(words) => {
-                let running =
-                    migration_tool::run(context, words, Stdio::inherit(), node, setup, open_marker);
-                unless_stopped(running, INTERRUPTED).await
+                migration_tool::run(context, words, Stdio::inherit(), node, setup, open_marker)
+                    .await
             }
             Self::Shell(program, script) => {
                 let input = match script {
@@ -178,19 +174,13 @@ impl Migration {
                     None => Stdio::inherit(),
                 };
                 // At the prompt, Ctrl-C belongs to the shell, where it cancels a statement.
-                let terminated = async {
-                    loop {
-                        let exit = stopped().await.exit;
-                        if exit != Exit::Interrupted || script.is_some() {
-                            return Failure::new(exit, INTERRUPTED);
-                        }
-                    }
-                };
-                let words = [program.display().to_string()];
-                tokio::select! {
-                    result = migration_tool::run(context, &words, input, node, setup, None) => result,
-                    failure = terminated => Err(failure),
+                if script.is_none() {
+                    signals::set_action(Signal::Interrupt, Action::Ignore);
                 }
+                let words = [program.display().to_string()];
+                let result = migration_tool::run(context, &words, input, node, setup, None).await;
+                signals::set_action(Signal::Interrupt, Action::Cancel);
+                result
             }
         }
     }

@@ -19,11 +19,12 @@ use std::{path::PathBuf, time::Duration};
 use rq_sqlite::{Comparison, Damage, Difference};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption::{self, unless_stopped},
     terminal::warn,
 };
 
 use self::{
-    migration::{INTERRUPTED, Migration},
+    migration::Migration,
     setup::ClusterSetup,
     tool_run::ToolRun,
     verdict::{Observations, Rehearsal},
@@ -39,7 +40,6 @@ use crate::{
     },
     cli::Rehearse,
     commands::restore::fetch::fetch_database,
-    signals::unless_stopped,
 };
 
 /// How long the check of the real cluster may delay the exit after an interruption.
@@ -50,6 +50,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     if args.rows {
         rows::check_format(context)?;
     }
+    interruption::set_remainder("nothing was rehearsed");
     let (migration, queries) = Migration::open(context, args).await?;
     let rqd = find_rqd(args.rqd.as_deref())?;
     if !context.agree("This runs the migration on a temporary copy of the database", None, &[])? {
@@ -60,8 +61,8 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     let (before_directory, before, source) =
         Box::pin(fetch_database(context, args.from.as_deref(), args.at.as_ref())).await?;
     context.say_despite_quiet(&format!("rehearsing on a temporary copy of {source}"));
-    let start_copy =
-        || Box::pin(unless_stopped(copy::start(context, &rqd, &setup, &before), INTERRUPTED));
+    interruption::set_remainder("the copy was removed");
+    let start_copy = || Box::pin(copy::start(context, &rqd, &setup, &before));
     if let Some(shell) = queries {
         match Box::pin(shell.run(context, &start_copy().await?, &setup, None)).await {
             Err(failure) if failure.exit != Exit::Sql => return Err(failure),
@@ -72,8 +73,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     let mut node = start_copy().await?;
     let mark = HistoryMark::take(&node.client).await;
     let observed = Box::pin(observe(context, &migration, &mut node, &setup)).await?;
-    let waiting = Box::pin(copy::current_database(context, &node));
-    let after = unless_stopped(waiting, INTERRUPTED).await?;
+    let after = Box::pin(copy::current_database(context, &node)).await?;
     let (difference, damage) = compare(context, args, [before.clone(), after], source).await?;
     // Planning the undo may rewrite whole tables in the WAL, so free the original's space first.
     let scripts_of_tool = migration.scripts_of_tool();
@@ -85,11 +85,8 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     } else if let Some(obstacle) = setup.undo_obstacle(&difference) {
         Some(obstacle)
     } else {
-        let planning = async {
-            let planned = async { mark?.undo_obstacle(context, &node.client).await }.await;
-            Ok(planned.unwrap_or_else(|failure| Some(failure.message)))
-        };
-        unless_stopped(Box::pin(planning), INTERRUPTED).await?
+        let planning = Box::pin(async { mark?.undo_obstacle(context, &node.client).await });
+        planning.await.unwrap_or_else(|failure| Some(failure.message))
     };
     drop(node);
     let mut tool_run = None;
@@ -124,7 +121,8 @@ async fn observe(
     let directory = scratch()?;
     let open_marker = directory.path().join("opened");
     let running = Box::pin(migration.run(context, node, setup, Some(open_marker.as_path())));
-    let (outcome, longest_wait) = copy::with_longest_wait(&node.client, running).await;
+    let (outcome, longest_wait) =
+        copy::with_longest_wait(&node.client, unless_stopped(running)).await;
     let checking = Box::pin(warn_of_cluster_change(context, watch));
     let outcome = match outcome {
         // A script that fails has changed nothing, but a tool may have stopped halfway.
@@ -134,7 +132,7 @@ async fn observe(
         }
         outcome => outcome,
     };
-    let cluster_change = unless_stopped(async { Ok(checking.await) }, INTERRUPTED).await?;
+    let cluster_change = checking.await;
     let has_used_copy =
         open_marker.exists() || copy::count_statements(&node.client).await? != earlier_statements;
     let errors = if is_tool { copy::sql_errors(node).await? } else { copy::SqlErrors::default() };
@@ -183,5 +181,5 @@ async fn compare(
         };
         comparison.damage(&difference).map(|damage| (difference, damage))
     });
-    unless_stopped(comparing, INTERRUPTED).await?.map_err(|error| report::failure(&error))
+    comparing.await?.map_err(|error| report::failure(&error))
 }

@@ -9,14 +9,12 @@ use serde_json::{Value, json};
 use super::{
     copy,
     findings::{self, Finding},
-    migration::INTERRUPTED,
     script::SavedScript,
 };
 use crate::{
     Context,
     backup::{spool::in_thread, temporary_node::TemporaryNode},
     commands::comparison::report,
-    signals::unless_stopped,
 };
 
 /// The line that follows the findings of this run.
@@ -44,7 +42,7 @@ impl ToolRun {
     ) -> Result<Self, Failure> {
         for script in scripts {
             let running = Box::pin(script.run_as_tool(context, &node.client));
-            match unless_stopped(running, INTERRUPTED).await {
+            match running.await {
                 Err(failure) if failure.exit == Exit::Sql => {
                     return Ok(Self::Failed {
                         script: script.name.clone(),
@@ -54,14 +52,13 @@ impl ToolRun {
                 result => result?,
             }
         }
-        let waiting = Box::pin(copy::current_database(context, &node));
-        let after = unless_stopped(waiting, INTERRUPTED).await?;
+        let after = Box::pin(copy::current_database(context, &node)).await?;
         let comparing = in_thread(move |_| {
             let comparison =
                 Comparison::open_live((&before, "the database"), (&after, "the copy"))?;
             comparison.damage(&comparison.compare(None)?)
         });
-        let compared = unless_stopped(comparing, INTERRUPTED).await?;
+        let compared = comparing.await?;
         Ok(Self::Finished(Box::new(compared.map_err(|error| report::failure(&error))?)))
     }
 

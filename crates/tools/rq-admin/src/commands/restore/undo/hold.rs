@@ -11,7 +11,10 @@ use std::{
 
 use rq_api::paths;
 use rq_client::{Client, Effect, Request};
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    interruption::Cleanup,
+};
 use serde_json::Value;
 use tokio::{
     task::JoinHandle,
@@ -29,6 +32,7 @@ pub(super) struct WriteHold {
     /// The path and query of a renewal.
     pub(super) target: String,
     renewals: JoinHandle<()>,
+    release: Cleanup,
     /// The mark on which the replacement is conditional, once it is chosen.
     condition: Arc<OnceLock<u64>>,
 }
@@ -39,7 +43,9 @@ impl WriteHold {
         let target = format!("{}?id={}", paths::HOLD, RandomState::new().hash_one(0_u8).max(1));
         let condition = Arc::default();
         let renewals = tokio::spawn(renew(client.clone(), target.clone(), Arc::clone(&condition)));
-        Self { client: client.clone(), target, renewals, condition }
+        let releasing = release(client.clone(), target.clone());
+        let release = Cleanup::new("writes may stay blocked for a few seconds", releasing);
+        Self { client: client.clone(), target, renewals, release, condition }
     }
 
     /// Waits for the writes in progress, and returns the mark; `None` if the node cannot hold writes.
@@ -63,9 +69,9 @@ impl WriteHold {
     }
 
     /// Lets writes continue. If the request fails, the hold expires.
-    pub(super) async fn release(self) {
+    pub(super) async fn release(mut self) {
         self.renewals.abort();
-        release(&self.client, &self.target).await;
+        self.release.run().await;
     }
 }
 
@@ -83,13 +89,15 @@ async fn renew(client: Client, target: String, condition: Arc<OnceLock<u64>>) {
             && expected.is_some()
             && parse_mark(&body) != expected
         {
-            return release(&client, &target).await;
+            return drop(release(client, target).await);
         }
     }
 }
 
-async fn release(client: &Client, target: &str) {
-    drop(timeout(RESPONSE_TIMEOUT, post(client, &format!("{target}&release"))).await);
+async fn release(client: Client, target: String) -> Result<(), Failure> {
+    let client = client.with_total_limit(Some(RESPONSE_TIMEOUT));
+    post(&client, &format!("{target}&release")).await?;
+    Ok(())
 }
 
 fn parse_mark(body: &[u8]) -> Option<u64> {

@@ -11,6 +11,7 @@ use rq_archive::At;
 use rq_client::{Client, Request, Statement, StatusCode};
 use rq_terminal::{
     failure::{Exit, Failure},
+    interruption,
     results::first_rows,
     status_line::Phase,
     terminal::{Danger, warn},
@@ -35,7 +36,6 @@ use crate::{
         },
         backup::{save_tables, save_unchecked},
     },
-    signals::unless_stopped,
 };
 
 /// How long the archive may take to catch up, before a backup is taken instead.
@@ -59,10 +59,11 @@ const WITHOUT_UNDO: &str = "-without-undo";
 
 /// The condition of a replacement, and the data that was kept for it. Writes are blocked until [`Self::conclude`].
 pub(crate) struct KeptData {
+    // Fields are dropped in this order, so writes continue before the data is removed.
+    hold: Option<WriteHold>,
     saved: Option<SavedData>,
     /// The condition for the load; `None` only if the cluster does not support one.
     pub(crate) mark: Option<u64>,
-    hold: Option<WriteHold>,
 }
 
 impl KeptData {
@@ -240,7 +241,7 @@ impl UndoPlan {
     /// there are any. Whatever the caller has read about the database, it must read again before it sends the load.
     ///
     /// # Errors
-    /// The user has interrupted the command, or has not agreed to continue without a way back.
+    /// Writes cannot be blocked, or the user has not agreed to continue without a way back.
     pub(crate) async fn execute(
         self,
         context: &Context,
@@ -254,7 +255,7 @@ impl UndoPlan {
                 Ok(kept) => return Ok(kept),
                 Err(KeepError::NotHeld(failure)) => return Err(failure),
                 Err(KeepError::NotSaved(failure)) => {
-                    confirm_without_undo(context, danger, failure)?;
+                    confirm_without_undo(context, danger, &failure)?;
                 }
             },
             None => {}
@@ -273,9 +274,7 @@ impl UndoPlan {
         if self.can_hold {
             // The request for the hold would be silent until that write ends, as if the node were down.
             let waiting = wait_for_long_write(client, context.global.timeout);
-            unless_stopped(Box::pin(waiting), "nothing was changed")
-                .await
-                .map_err(KeepError::NotHeld)?;
+            Box::pin(waiting).await.map_err(KeepError::NotHeld)?;
         }
         let _phase = Phase::begin("blocking writes");
         let hold = self.can_hold.then(|| WriteHold::new(client));
@@ -287,7 +286,7 @@ impl UndoPlan {
                 None => Ok(()),
             })
         });
-        let result = unless_stopped(keeping, "nothing was changed").await;
+        let result = keeping.await;
         if let Err(error) = result.map_err(KeepError::NotHeld).flatten() {
             kept.release().await;
             kept.discard().await;
@@ -351,7 +350,7 @@ impl UndoPlan {
     /// Keeps the current database, for an undo by `command`. The caller has stopped the writer.
     ///
     /// # Errors
-    /// Neither a restore point nor a backup could be kept, or a signal has arrived.
+    /// Neither a restore point nor a backup could be kept.
     pub async fn keep(
         self,
         context: &Context,
@@ -377,9 +376,8 @@ impl UndoPlan {
                 }
                 keep_restore_point(context, url, cluster).await
             });
-            match unless_stopped(keeping, "nothing was changed").await {
+            match keeping.await {
                 Ok(place) => return Ok(place),
-                Err(failure) if failure.exit.is_signal() => return Err(failure),
                 Err(failure) => {
                     context.say(&format!("no restore point was kept: {}", failure.message));
                 }
@@ -471,11 +469,8 @@ fn require_consent_to_discard(context: &Context, name: &str, reason: &str) -> Re
 fn confirm_without_undo(
     context: &Context,
     danger: &Danger,
-    failure: Failure,
+    failure: &Failure,
 ) -> Result<(), Failure> {
-    if failure.exit.is_signal() {
-        return Err(failure);
-    }
     if let Danger::SevereAnyOf { name, .. } = danger
         && failure.exit != Exit::Unauthorized
     {
@@ -530,6 +525,9 @@ async fn keep_restore_point(
         catalog.plan(At::Txid(txid)).and_then(|plan| catalog.check_keys(&plan))
     })
     .await?;
+
+    // An abandoned request could leave a hold of which nobody knows.
+    let _postponed = interruption::postpone();
     let hold = hold_point(&catalog, "restore", txid).await?;
     Ok(SavedPlace::Point { archive: Box::new(catalog.archive), url: url.to_owned(), txid, hold })
 }

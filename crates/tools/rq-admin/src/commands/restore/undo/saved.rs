@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use rq_archive::Archive;
 use rq_terminal::{
     failure::{Exit, Failure},
-    terminal::{say, warn},
+    interruption::Cleanup,
 };
 
 use crate::{
@@ -18,15 +18,18 @@ use crate::{
 const UNDO_IN_DOUBT: &str = "If the data was replaced, this undoes it";
 
 /// The data that is about to be replaced. The user learns of it only if the replacement may have happened.
+///
+/// Dropping it removes the data, so signals must be postponed from the replacement until [`Self::conclude`].
 pub struct SavedData {
     place: SavedPlace,
     /// The command that restores the data.
     undo: String,
-    /// Whether the data was announced or discarded.
-    is_concluded: bool,
+    /// Removes the data, unless it has been announced.
+    removal: Cleanup,
 }
 
 /// Where the data was saved.
+#[derive(Clone)]
 pub(super) enum SavedPlace {
     Point { archive: Box<Archive>, url: String, txid: u64, hold: HeldPoint },
     Backup(PathBuf),
@@ -48,8 +51,11 @@ impl SavedData {
         };
         let source: Vec<_> = source.iter().map(String::as_str).collect();
         Self {
+            removal: Cleanup::new(
+                "the saved data is not needed, but was not removed",
+                place.clone().remove(),
+            ),
             place,
-            is_concluded: false,
             undo: context.command(&[command, &source, flags].concat()),
         }
     }
@@ -79,28 +85,12 @@ impl SavedData {
         }
     }
 
-    /// Removes the backup, or the hold on the restore point.
     pub(super) async fn discard(mut self) {
-        self.is_concluded = true;
-        let removed = match &self.place {
-            SavedPlace::Point { archive, hold, .. } => {
-                let name = hold.name.clone();
-                blocking(archive, move |archive| archive.unhold(&name)).await
-            }
-            SavedPlace::Backup(path) => {
-                async { catalog::remove(&BackupFile::find(path).await?).await }.await
-            }
-        };
-        if let Err(failure) = removed {
-            warn(&format!(
-                "the saved data is not needed, but was not removed: {}",
-                failure.message
-            ));
-        }
+        self.removal.run().await;
     }
 
     fn announce(mut self, context: &Context) -> String {
-        self.is_concluded = true;
+        self.removal.dismiss();
         context.say_despite_quiet(&match &self.place {
             SavedPlace::Point { hold, .. } => {
                 format!("the current data is kept as {}", hold.description)
@@ -115,11 +105,14 @@ impl SavedData {
     }
 }
 
-/// The shell abandons a command at Ctrl-C, when the replacement may be under way.
-impl Drop for SavedData {
-    fn drop(&mut self) {
-        if !self.is_concluded {
-            say(&format!("{UNDO_IN_DOUBT}: {}", self.undo));
+impl SavedPlace {
+    /// Removes the backup, or the hold on the restore point.
+    async fn remove(self) -> Result<(), Failure> {
+        match self {
+            Self::Point { archive, hold, .. } => {
+                blocking(&archive, move |archive| archive.unhold(&hold.name)).await
+            }
+            Self::Backup(path) => catalog::remove(&BackupFile::find(&path).await?).await,
         }
     }
 }
