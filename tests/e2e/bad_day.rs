@@ -1,7 +1,8 @@
 //! Runs every command that uses a cluster under every adverse condition.
 //!
 //! A *row* is a command ([`row`]), and a *cell* is a row under a [`condition`]. The cells of a group
-//! share a cluster with an application ([`site`]), and [`cell`] says what must hold in each.
+//! share a cluster with an application ([`site`]), and [`cell`] says what must hold in each. The
+//! commands reach that cluster through a [`relay`], which holds them for a signal or a failover.
 //!
 //! By default, a seeded sample runs. `RQ_TEST_MATRIX` is `all`, or a comma-separated list of cells
 //! like `node drain@long-write`, in which either side may be `*`.
@@ -10,8 +11,10 @@ mod application;
 mod cell;
 mod condition;
 mod group;
+mod relay;
 mod row;
 mod site;
+mod store;
 
 use std::{
     collections::BTreeSet,
@@ -78,6 +81,13 @@ fn every_command_is_a_row_or_is_exempted() {
     assert!(unmatched.is_empty(), "add to bad_day/rows.txt, or exempt: {unmatched:?}");
 }
 
+#[test]
+fn every_row_checks_its_effect_or_its_output() {
+    for row in row::all() {
+        assert!(row.done.is_some() || row.prints.is_some(), "row {} checks nothing", row.name);
+    }
+}
+
 /// Removes and returns some random elements.
 fn draw<T>(random: &mut Random, mut choices: Vec<T>, count: usize) -> Vec<T> {
     (0..count).map(|_| choices.swap_remove(random.index(choices.len()))).collect()
@@ -86,7 +96,8 @@ fn draw<T>(random: &mut Random, mut choices: Vec<T>, count: usize) -> Vec<T> {
 fn sample<'a>(rows: &'a [Row], random: &mut Random) -> Vec<Group<'a>> {
     let mut groups = Vec::new();
     for condition in draw(random, Condition::ALL.to_vec(), SAMPLE_CONDITIONS) {
-        let (alone, shared) = rows.iter().partition(|row| row.is_alone);
+        let possible = rows.iter().filter(|row| !row.skips.contains(&condition));
+        let (alone, shared) = possible.partition(|row| row.is_alone);
         groups.push(Group { condition, rows: draw(random, shared, SAMPLE_SHARED_ROWS) });
         groups.push(Group { condition, rows: draw(random, alone, 1) });
     }
@@ -96,9 +107,11 @@ fn sample<'a>(rows: &'a [Row], random: &mut Random) -> Vec<Group<'a>> {
 fn chosen<'a>(rows: &'a [Row], cells: &str) -> Vec<Group<'a>> {
     let is_chosen = |row: &Row, condition: Condition| {
         let mut patterns = cells.split(',').map(|cell| cell.split_once('@').unwrap_or((cell, "*")));
-        patterns.any(|(name, trouble)| {
-            ["all", "*", &row.name].contains(&name) && ["*", condition.name()].contains(&trouble)
-        })
+        !row.skips.contains(&condition)
+            && patterns.any(|(name, trouble)| {
+                ["all", "*", &row.name].contains(&name)
+                    && ["*", condition.name()].contains(&trouble)
+            })
     };
     let mut groups = Vec::new();
     for condition in Condition::ALL {
@@ -130,7 +143,7 @@ fn every_command_works_under_every_condition() {
         for _ in 0..CLUSTERS_MAX {
             scope.spawn(|| {
                 while let Some(group) = next_group() {
-                    let found = catch_unwind(AssertUnwindSafe(|| group.run()))
+                    let found = catch_unwind(AssertUnwindSafe(|| group.run(seed)))
                         .unwrap_or_else(|_| vec![format!("{}: see the panic above", group.name())]);
                     for fault in &found {
                         println!("FAULT {fault}");

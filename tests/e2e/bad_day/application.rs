@@ -45,6 +45,11 @@ impl Application {
         Self { state, clients }
     }
 
+    /// How many writes have been acknowledged so far.
+    pub(super) fn acknowledged_count(&self) -> usize {
+        self.state.acknowledged.lock().unwrap().len()
+    }
+
     /// Stops the clients, and returns the IDs whose writes were acknowledged.
     pub(super) fn finish(&mut self) -> Vec<u64> {
         self.state.is_stopped.store(true, Ordering::Relaxed);

@@ -9,18 +9,23 @@ use std::{
     time::Duration,
 };
 
-use rq_tests::Process;
+use rq_tests::{Process, Random};
 use rustix::process::Signal;
 use serde_json::json;
 
-use super::{condition::Condition, row::Row, site::Site};
+use super::{
+    condition::{Condition, OUTCOME_UNKNOWN},
+    relay::Point,
+    row::{Layout, Row},
+    site::Site,
+};
 
-const OUTCOME_UNKNOWN: i32 = 7;
 /// Shells add this to the number of the signal that has ended a process.
 const SIGNAL_BASE: i32 = 128;
 
 /// With one of these phrases, a failure admits that the change has been made or may follow.
-const ADMISSIONS: [&str; 7] = [
+const ADMISSIONS: [&str; 8] = [
+    "has applied the change",
     "may still",
     "may have",
     "is unknown",
@@ -46,6 +51,12 @@ pub(super) struct Cell<'a> {
     status: Option<ExitStatus>,
     /// What the command had printed when the long write ended, if it was still running then.
     output_while_blocked: Option<String>,
+    /// Where the condition strikes, if it does so halfway.
+    point: Option<Point>,
+    /// The error codes that the nodes have sent while the command was running.
+    pub(super) error_codes: Vec<String>,
+    /// A broken promise that was noticed while the command was running, or right afterwards.
+    pub(super) problem: Option<String>,
 }
 
 impl<'a> Cell<'a> {
@@ -68,8 +79,18 @@ impl<'a> Cell<'a> {
             process: None,
             status: None,
             output_while_blocked: None,
+            point: None,
+            error_codes: Vec::new(),
+            problem: None,
         };
         cell.require(site, &row.setup);
+
+        // A check that already holds would prove nothing.
+        if let Some(done) = &row.done
+            && row.prepare.is_empty()
+        {
+            assert_eq!(cell.check(site, done), Ok(false), "{}: before the command", cell.name());
+        }
         cell
     }
 
@@ -85,12 +106,33 @@ impl<'a> Cell<'a> {
         }
     }
 
+    /// Runs a script that prints `true` or `false`. Anything else is an error.
+    fn check(&self, site: &Site, script: &str) -> Result<bool, String> {
+        let output = site.shell(&self.directory, &self.table, script).output().unwrap();
+        match String::from_utf8_lossy(&output.stdout).trim().parse() {
+            Ok(holds) if output.status.success() => Ok(holds),
+            _ => Err(format!("the check fails: {script}: {output:?}")),
+        }
+    }
+
+    /// Chooses where the condition strikes. The choice depends only on the seed and the cell, and
+    /// consecutive conditions take consecutive points, so that all cells cover many of them.
+    pub(super) fn choose_point(&mut self, seed: u64) -> Point {
+        let mix = |hash: u64, byte| hash.wrapping_mul(31).wrapping_add(u64::from(byte));
+        let mut random = Random::new(self.row.name.bytes().fold(seed, mix));
+        let count = 2 * self.row.points.len();
+        let choice = (random.index(count) + self.condition as usize) % count;
+        let request = self.row.points[choice / 2].clone();
+        self.point.insert(Point { request, holds_response: choice % 2 == 1 }).clone()
+    }
+
     pub(super) fn start(&mut self, site: &mut Site) {
         let (program, arguments) = self.row.run.split_once(' ').unwrap();
-        let line = format!("exec {program} {} {arguments}", self.condition.timeout_flag());
+        let may_fail = !self.row.failures_under(self.condition).is_empty();
+        let line = format!("exec {program} {} {arguments}", self.condition.timeout_flag(may_fail));
         self.process =
             Some(Process::start_command(site.shell(&self.directory, &self.table, &line)));
-        if self.row.needs_new_node {
+        if self.row.layout == Layout::Joining {
             site.launch_new_node();
         }
     }
@@ -108,6 +150,11 @@ impl<'a> Cell<'a> {
         if self.is_running() {
             self.process.as_ref().unwrap().signal(signal);
         }
+    }
+
+    /// Whether the command has exited, or has said that it stops.
+    pub(super) fn has_reacted(&mut self) -> bool {
+        !self.is_running() || ACKNOWLEDGEMENTS.iter().any(|text| self.output().contains(text))
     }
 
     pub(super) fn note_end_of_long_write(&mut self) {
@@ -133,60 +180,81 @@ impl<'a> Cell<'a> {
             let status = self.status?;
             let code = status.code().or(status.signal().map(|signal| SIGNAL_BASE + signal))?;
             let problem = self
-                .wrong_effect(site, code)
-                .or_else(|| self.wrong_failure(code))
-                .or_else(|| self.wrong_wait())
-                .map(str::to_owned)
+                .problem
+                .take()
+                .or_else(|| self.wrong_code(code))
+                .or_else(|| self.check_effect(site, code).err())
+                .or_else(|| self.wrong_wait(code).map(str::to_owned))
                 .or_else(|| self.leftover(code))?;
             format!("exit {code}: {problem}")
         };
         let output = self.output();
         let lines: Vec<_> = output.lines().collect();
         let shown = lines[lines.len().saturating_sub(OUTPUT_LINES)..].join("\n    ");
-        Some(format!("{}: {problem}\n    {shown}", self.name()))
+        let point = self.point.as_ref().map(|point| format!(" ({point})")).unwrap_or_default();
+        Some(format!("{}{point}: {problem}\n    {shown}", self.name()))
     }
 
-    fn wrong_effect(&self, site: &Site, code: i32) -> Option<&'static str> {
-        let check = site.shell(&self.directory, &self.table, self.row.done.as_ref()?).output();
-        let is_done = check.unwrap().status.success();
+    fn wrong_code(&self, code: i32) -> Option<String> {
         if self.row.exit_codes.contains(&code) {
-            return (!is_done).then_some("it reports success, but has had no effect");
+            return None;
         }
-        let output = self.output();
-        let is_admitted =
-            code == OUTCOME_UNKNOWN || ADMISSIONS.iter().any(|text| output.contains(text));
-        (is_done && !is_admitted).then_some("it has taken effect, but reports no unknown outcome")
+        let mut allowed = self.row.failures_under(self.condition);
+        allowed.extend(self.condition.exit_codes());
+        if !allowed.contains(&code) {
+            return Some(format!("it must finish, or exit with one of {allowed:?}"));
+        }
+
+        let expected = self.condition.error_codes()?;
+        let names_cause = self.error_codes.iter().any(|code| expected.contains(&code.as_str()));
+        if self.error_codes.is_empty() || names_cause {
+            return None;
+        }
+        Some(format!("the nodes have sent {:?}, but none of {expected:?}", self.error_codes))
     }
 
-    fn wrong_failure(&self, code: i32) -> Option<&'static str> {
-        let signal = self.condition.signal();
-        if self.row.exit_codes.contains(&code)
-            || signal.is_some_and(|signal| code == SIGNAL_BASE + signal.as_raw())
+    /// Compares what the command reports with what it has done.
+    fn check_effect(&self, site: &Site, code: i32) -> Result<(), String> {
+        let output = self.output();
+        let has_finished = self.row.exit_codes.contains(&code);
+        let is_admitted = !has_finished
+            && (code == OUTCOME_UNKNOWN || ADMISSIONS.iter().any(|text| output.contains(text)));
+
+        if let Some(text) = &self.row.prints
+            && has_finished
+            && !output.contains(text)
         {
-            return None;
+            return Err(format!("it does not print {text:?}"));
         }
-        if signal.is_some() && code == OUTCOME_UNKNOWN {
-            return None;
+        if let Some(clean) = &self.row.clean
+            && !self.check(site, clean)?
+            && !output.contains("left")
+        {
+            return Err(format!("it leaves something behind in silence: {clean}"));
         }
-        if !self.condition.excuses_failure() && !self.row.fails_under.contains(&self.condition) {
-            return Some("it should have finished");
+
+        let Some(done) = &self.row.done else { return Ok(()) };
+        let is_done = self.check(site, done)?;
+        if has_finished && !is_done {
+            return Err("it reports success, but has had no effect".to_owned());
         }
-        let output = self.output();
-        let names_cause = self.condition.causes().iter().any(|cause| output.contains(cause));
-        (!names_cause).then_some("it fails without naming the cause")
+        if is_done && !has_finished && !is_admitted {
+            return Err("it has taken effect, but reports no unknown outcome".to_owned());
+        }
+        Ok(())
     }
 
-    fn wrong_wait(&self) -> Option<&'static str> {
-        let output = self.output_while_blocked.as_ref()?;
-        match self.condition {
-            Condition::ShortTimeout => Some("it ignores --timeout"),
-            Condition::LongWrite | Condition::LongTimeout if !output.contains("long write") => {
+    fn wrong_wait(&self, code: i32) -> Option<&'static str> {
+        self.condition.hold_time()?;
+        match &self.output_while_blocked {
+            Some(_) if self.condition == Condition::ShortTimeout => Some("it ignores --timeout"),
+            Some(output) if !output.contains("long write") => {
                 Some("it does not say what it waits for")
             }
-            Condition::Interrupt | Condition::Terminate
-                if !ACKNOWLEDGEMENTS.iter().any(|text| output.contains(text)) =>
+            None if !self.row.exit_codes.contains(&code)
+                && !self.output().contains("long write") =>
             {
-                Some("it ignores the signal")
+                Some("it does not say what it has waited for")
             }
             _ => None,
         }
