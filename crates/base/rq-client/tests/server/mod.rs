@@ -20,7 +20,7 @@ use rustls::{ServerConfig, ServerConnection, StreamOwned};
 /// A request as it arrived.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
-    /// Method and target.
+    /// Method and target, without the timeout that the tools give to a write that may be long.
     pub(crate) line: String,
     /// The header lines, with lower-case names.
     pub(crate) headers: Vec<String>,
@@ -157,6 +157,7 @@ fn play(
 fn read(stream: &mut impl io::BufRead) -> io::Result<Seen> {
     let mut seen = Seen { line: line(stream)?, ..Seen::default() };
     seen.line.truncate(seen.line.len() - " HTTP/1.1".len());
+    seen.line = seen.line.replace("?timeout=3600000ms", "").replace("&timeout=3600000ms", "");
     loop {
         let header = line(stream)?;
         let Some((name, value)) = header.split_once(':') else { break };
