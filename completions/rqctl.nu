@@ -38,7 +38,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -85,7 +85,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl status output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -133,7 +133,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl health output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -190,7 +190,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl doctor output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -242,7 +242,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl demo output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -287,7 +287,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl demo kill output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -333,7 +333,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl demo start output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -413,7 +413,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl mount output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -460,7 +460,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl handover output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -505,7 +505,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -555,7 +555,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app create output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -606,7 +606,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app deploy output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -652,7 +652,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app resize output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -700,7 +700,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app set-local output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -750,7 +750,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app export output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -799,7 +799,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app restore output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -845,7 +845,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app remove output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -903,7 +903,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app run output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -962,7 +962,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app enable output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1009,7 +1009,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app disable output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1059,7 +1059,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app exec output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1106,7 +1106,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app list output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1153,7 +1153,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app handover output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1199,7 +1199,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app restart output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1245,7 +1245,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app stop output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1292,7 +1292,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app start output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1338,7 +1338,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl app forget output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1471,7 +1471,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl init output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1517,7 +1517,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1562,7 +1562,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node list output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1607,7 +1607,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node show output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1655,7 +1655,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node add output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1701,7 +1701,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node promote output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1747,7 +1747,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node demote output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1796,7 +1796,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node drain output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1842,7 +1842,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node resume output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1897,7 +1897,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node roll output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1944,7 +1944,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node remove output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -1996,7 +1996,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl node wait output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2090,7 +2090,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl leader output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2135,7 +2135,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl leader show output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2180,7 +2180,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl leader transfer output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2226,7 +2226,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl leader stepdown output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2291,7 +2291,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl snapshot output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2337,7 +2337,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl snapshot create output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2383,7 +2383,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl snapshot reap output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2444,7 +2444,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl transaction output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2489,7 +2489,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl transaction list output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2534,7 +2534,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl transaction abort output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2613,7 +2613,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl batch output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2648,6 +2648,7 @@ module completions {
   # Return the free pages of the database to the file system, while other writes continue
   export extern "rqctl shrink" [
     --for: string             # Stop after this time. The next run scans again, and has less to move
+    --force                   # Shrink although a node reports damage, if the structure of the database is intact. The archive then takes over any wrong values
     --batch-time: string      # How long each step should take, and so delay other writes [default: 15ms]
     --max-pages: string       # Maximum number of pages that a step moves [default: 1024]
     --pause: string           # Time between two steps [default: half the time of the last step]
@@ -2671,7 +2672,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl shrink output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2726,7 +2727,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl history output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2772,7 +2773,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl history show output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2819,7 +2820,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl history forget output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2893,7 +2894,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl undo output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -2944,7 +2945,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl diff output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3002,7 +3003,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl rehearse output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3049,7 +3050,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl top output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3094,7 +3095,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl query output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3139,7 +3140,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl query list output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3184,7 +3185,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl query cancel output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3236,7 +3237,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl query stats output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3304,7 +3305,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl api output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3351,7 +3352,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3424,7 +3425,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup create output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3470,7 +3471,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup list output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3516,7 +3517,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup show output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3565,7 +3566,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup verify output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3618,7 +3619,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup prune output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3664,7 +3665,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup pin output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3710,7 +3711,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup unpin output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3761,7 +3762,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup drill output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3807,7 +3808,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl backup keygen output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3897,7 +3898,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3943,7 +3944,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive show output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -3991,7 +3992,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive points output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4039,7 +4040,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive find output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4087,7 +4088,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive verify output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4134,7 +4135,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive prune output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4181,7 +4182,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive hold output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4228,7 +4229,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive unhold output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4275,7 +4276,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive release output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4324,7 +4325,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive serve output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4387,7 +4388,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl archive watch output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4482,7 +4483,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl store output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4527,7 +4528,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl store check output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4585,7 +4586,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl restore output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4637,7 +4638,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl restore plan output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4690,7 +4691,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl restore run output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4753,7 +4754,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl boot output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4835,7 +4836,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl load output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4881,7 +4882,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl recover output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4928,7 +4929,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl recover inspect output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -4980,7 +4981,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl recover run output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5025,7 +5026,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl recover skip output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5071,7 +5072,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl recover apply output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5118,7 +5119,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl recover repair output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5166,7 +5167,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl recover void output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5279,7 +5280,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl bench output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5325,7 +5326,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl tls output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5371,7 +5372,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl tls show output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5419,7 +5420,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl tls create-ca output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5467,7 +5468,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl tls issue output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5516,7 +5517,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl tls renew output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5587,7 +5588,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl user output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5633,7 +5634,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl user list output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5686,7 +5687,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl user add output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5733,7 +5734,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl user remove output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5782,7 +5783,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl user passwd output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5833,7 +5834,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl user grant output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5885,7 +5886,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl user revoke output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -5964,7 +5965,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl diag output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6010,7 +6011,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl diag bundle output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6039,7 +6040,7 @@ module completions {
   ]
 
   def "nu-complete rqctl runbook name" [] {
-    [ "lost-node" "lost-quorum" "lost-quorum-containers" "lost-cluster" "lost-key" "damaged-file" "roll-back" "migration" "full-disk" "split-network" "two-clusters" "app-down" "stuck-mount" "nightly-backup" "upgrade" "app-upgrade" "certificates" "replace-disk" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" ]
+    [ "lost-node" "lost-quorum" "lost-quorum-containers" "lost-cluster" "lost-key" "damaged-file" "roll-back" "full-disk" "split-network" "two-clusters" "app-down" "stuck-mount" "upgrade" "app-upgrade" "certificates" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" "migration" "nightly-backup" "replace-disk" ]
   }
 
   def "nu-complete rqctl runbook tls" [] {
@@ -6072,7 +6073,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl runbook output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6089,7 +6090,7 @@ module completions {
   ]
 
   def "nu-complete rqctl manual words" [] {
-    [ "install" "tutorial" "connecting" "production" "history" "schema" "diff" "rows" "large-tables" "changes" "local-reads" "backups" "archive" "stores" "encryption" "watch" "recovery" "troubleshooting" "operation" "monitoring" "security" "proxies" "clusters" "automation" "kubernetes" "multi-region" "discovery" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "rehearse" "configuration" "console" "limits" "long-writes" "history-limits" "backup-details" "watch-limits" "differences" "performance" "changelog" ]
+    [ "install" "tutorial" "connecting" "transactions" "consistency" "sql" "shell" "schema" "large-tables" "rows" "production" "configuration" "proxies" "security" "backups" "archive" "encryption" "monitoring" "operation" "console" "nodes" "troubleshooting" "recovery" "history" "diff" "mount" "apps" "compose" "hosting" "watch" "kubernetes" "discovery" "changes" "multi-region" "local-reads" "differences" "http-api" "hrana" "rqctl" "limits" "stores" "architecture" "performance" "changelog" ]
   }
 
   def "nu-complete rqctl manual tls" [] {
@@ -6122,7 +6123,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl manual output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6168,7 +6169,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl profile output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6213,7 +6214,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl profile list output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6266,7 +6267,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl profile set output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6313,7 +6314,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl profile use output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6359,7 +6360,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl profile remove output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6429,7 +6430,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl auth output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6474,7 +6475,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl auth check output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6519,7 +6520,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl auth login output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6564,7 +6565,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl auth logout output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6629,7 +6630,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl version output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
@@ -6678,7 +6679,7 @@ module completions {
     --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
     --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
     --connect-timeout: string # Timeout for connecting to a host
-    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
     --identity: path          # File with the private keys for encrypted backups and archives
     --output(-o): string@"nu-complete rqctl completion output" # Output format
     --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
