@@ -115,13 +115,13 @@ fn start<T: Send + 'static>(
     path: &Path,
     work: impl FnOnce(&Path) -> T + Send + 'static,
 ) -> io::Result<(thread::JoinHandle<()>, Receiver<T>)> {
-    if let Some(expired) = lock(&EXPIRED).as_ref().filter(|expired| expired.is_blocked()) {
+    if lock(&EXPIRED).as_ref().is_some_and(Expired::is_blocked) {
         #[expect(
             clippy::mem_forget,
             reason = "dropping the work could close a file, and so block"
         )]
         std::mem::forget(work);
-        return Err(io::Error::new(ErrorKind::TimedOut, expired.message.clone()));
+        return Err(io::Error::new(ErrorKind::TimedOut, describe(get().unwrap_or_default())));
     }
     let step = Step::current();
     let path = path.to_owned();
