@@ -139,7 +139,7 @@ pub(crate) fn remove_partial_files(directory: &Path) {
         })
     };
     drop(while_responsive(directory, move |directory| {
-        leftovers::remove(directory, is_partial, None)
+        leftovers::remove(directory, is_partial, None);
     }));
 }
 
