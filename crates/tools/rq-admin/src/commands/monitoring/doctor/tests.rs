@@ -158,7 +158,8 @@ fn the_settings_for_forming_must_describe_the_present_voters() {
     for current in [forming(3, &[0, 1, 2]), forming(3, &[1, 2])] {
         assert_eq!(review(3, 1, &[current]), [""; 0]);
     }
-    assert_only(&review(1, 1, &[forming(0, &[])]), "warning voters: a single voter");
+    let lone_founder = [forming(0, &[]), ("last_backup_time", hours(-1))];
+    assert_only(&review(1, 1, &lone_founder), "warning voters: a single voter");
 
     for outdated in [
         forming(3, &[0, 1, 9]),
