@@ -36,7 +36,7 @@ const ADMISSIONS: [&str; 8] = [
 ];
 
 /// With one of these phrases, a command says that it has got a signal, and awaits an outcome.
-const ACKNOWLEDGEMENTS: [&str; 2] = ["stopping after", "waiting for its outcome"];
+const ACKNOWLEDGEMENTS: [&str; 2] = ["stops waiting", "waiting for its outcome"];
 
 /// How much of the output a fault shows.
 const OUTPUT_LINES: usize = 12;
