@@ -16,13 +16,16 @@ use std::{
     time::Duration,
 };
 
+use tokio::time::sleep;
+
 use crate::{
     failure::{Exit, Failure},
     signals::{self, Action, Signal},
-    terminal::warn,
+    terminal::{say, warn},
 };
 
-/// How long a cleanup may continue after a further signal, which may be a mere duplicate.
+/// How long a cleanup runs in silence, and how long it may continue after a further signal, which
+/// may be a mere duplicate.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 type CleanupWork = Pin<Box<dyn Future<Output = Result<(), Failure>>>>;
@@ -56,18 +59,30 @@ pub async fn run<T>(command: impl Future<Output = Result<T, Failure>>) -> Result
     }
 
     for (leftover, work) in CLEANUPS.take() {
-        let abandoned = async {
-            let failure = stopped().await;
-            tokio::time::sleep(CLEANUP_TIMEOUT).await;
-            Err(failure)
-        };
-        let cleaned = tokio::select! {
-            cleaned = work => cleaned,
-            cleaned = abandoned => cleaned,
-        };
-        warn_of_leftover(&leftover, cleaned);
+        warn_of_leftover(&leftover, clean_up(work).await);
     }
     result
+}
+
+/// Runs a cleanup until it ends, or until shortly after a further signal.
+async fn clean_up(work: CleanupWork) -> Result<(), Failure> {
+    let abandoned = async {
+        let failure = stopped().await;
+        sleep(CLEANUP_TIMEOUT).await;
+        Err(failure)
+    };
+    let explained = async {
+        sleep(CLEANUP_TIMEOUT).await;
+        if signals::has_arrived() {
+            say("cleaning up (Ctrl-C again stops waiting)");
+        }
+        pending().await
+    };
+    tokio::select! {
+        cleaned = work => cleaned,
+        cleaned = abandoned => cleaned,
+        cleaned = explained => cleaned,
+    }
 }
 
 /// Says what the command leaves behind if a signal stops it from now on.

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use rq_archive::{Catalog, Error, Hold, OwnerPosition};
 use rq_client::Client;
 pub use rq_health::history::{Comparison, History, LogPosition};
-use rq_terminal::{failure::Failure, terminal::warn};
+use rq_terminal::{failure::{Exit, Failure}, interruption::Cleanup, terminal::warn};
 
 use super::store::{list, reachable_url, with};
 use crate::{Context, backup::catalog::now, cli::ArchiveUrl, cluster::survey, command_line};
@@ -63,6 +63,14 @@ pub(crate) async fn hold_point(
 ) -> Result<HeldPoint, Failure> {
     let mut hold =
         Hold { name: format!("before-{purpose}-tx{txid}"), txid: Some(txid), placed: now() };
+    let url = catalog.archive.to_string();
+    let unhold = |name: &str| command_line(&["rqctl", "archive", "unhold", &url, name]);
+
+    // A request that a signal abandons may still arrive, even after one that removes the hold.
+    let mut notice = Cleanup::new(
+        format!("a hold may be left, which {} removes", unhold(&hold.name)),
+        async { Err(Failure::new(Exit::OutcomeUnknown, "the store has not responded yet")) },
+    );
     let placing = with(catalog, move |catalog| match catalog.archive.hold(&hold) {
         // Another run holds the same point, and removes its hold if it fails.
         Err(Error::Fenced) => {
@@ -71,7 +79,10 @@ pub(crate) async fn hold_point(
         }
         result => result.map(|()| hold.name),
     });
-    let name = placing.await?;
-    let unhold = command_line(&["rqctl", "archive", "unhold", &catalog.archive.to_string(), &name]);
-    Ok(HeldPoint { name, description: format!("restore point tx{txid}, until you run {unhold}") })
+    let placed = placing.await;
+    notice.dismiss();
+
+    let name = placed?;
+    let description = format!("restore point tx{txid}, until you run {}", unhold(&name));
+    Ok(HeldPoint { name, description })
 }

@@ -11,7 +11,6 @@ use rq_archive::At;
 use rq_client::{Client, Request, Statement, StatusCode};
 use rq_terminal::{
     failure::{Exit, Failure},
-    interruption,
     results::first_rows,
     status_line::Phase,
     terminal::{Danger, warn},
@@ -525,9 +524,6 @@ async fn keep_restore_point(
         catalog.plan(At::Txid(txid)).and_then(|plan| catalog.check_keys(&plan))
     })
     .await?;
-
-    // An abandoned request could leave a hold of which nobody knows.
-    let _postponed = interruption::postpone();
     let hold = hold_point(&catalog, "restore", txid).await?;
     Ok(SavedPlace::Point { archive: Box::new(catalog.archive), url: url.to_owned(), txid, hold })
 }
