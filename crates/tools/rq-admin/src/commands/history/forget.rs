@@ -37,7 +37,7 @@ pub(super) async fn forget(
         let message = format!("{until:.0} is in the future; to forget all writes, use --until now");
         return Err(Failure::new(Exit::Usage, message));
     }
-    let client = context.client()?;
+    let client = context.without_default_timeout(&context.client()?);
     let body = json!(ForgetRequest { until }).to_string();
     let change = format!(
         "This permanently erases the history up to {until:.0} on all members; those writes can then \
