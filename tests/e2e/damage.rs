@@ -401,7 +401,10 @@ fn a_wrong_value_is_reported_with_its_table_although_its_page_is_rewritten_and_f
     // The first write makes the integrity check pass, and the second moves the wrong value.
     scene.node.execute(r#"["REINDEX"]"#);
     scene.node.execute(r#"["CREATE TABLE moved AS SELECT * FROM notes", "DROP TABLE notes"]"#);
-    assert_eq!(scene.node.value("PRAGMA quick_check"), "ok");
+    for check in ["quick_check", "integrity_check(1000)", "integrity_check(moved)"] {
+        assert_eq!(scene.node.value(&format!("PRAGMA {check}")), "ok");
+    }
+    assert_eq!(scene.node.value("SELECT 'ok' AS integrity_check"), "ok");
     scene.wait(|scene| !status(scene).contains("by_text"));
     assert!(status(&scene).contains("changed without a write (in table notes)"));
 

@@ -14,8 +14,8 @@ static CHECKS: AtomicU64 = AtomicU64::new(0);
 pub struct CorruptionSigns {
     /// How often SQLite has reported corruption, as an error or as the result of a check.
     pub errors: u64,
-    /// How often a client has run `PRAGMA integrity_check`. The quick check does not count, because
-    /// applications run that one routinely.
+    /// How often a client has run `PRAGMA integrity_check` without an argument. Other checks do not
+    /// count, because applications and tools run those routinely.
     pub checks: u64,
 }
 

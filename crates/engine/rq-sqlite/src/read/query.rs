@@ -296,7 +296,7 @@ impl Reader {
                 if next.is_none() { Some(&mut *sink) } else { None };
             let end = match &mut compiled.statement {
                 // When an allocation is refused, SQLite sometimes takes another code path, and the result may differ.
-                Some(prepared) => match self.control.run(prepared, wanted) {
+                Some(prepared) => match self.control.run(prepared, &statement.sql, wanted) {
                     Ok(_) if memory::has_refused() => Err(self.control.explain(memory::refused())),
                     end => end,
                 },
@@ -583,10 +583,11 @@ impl QueryControl {
         lock(&self.limits)
     }
 
-    /// Runs a compiled statement to its end and pushes its rows, if they are wanted.
+    /// Runs a compiled statement of `text` to its end and pushes its rows, if they are wanted.
     fn run(
         &self,
         statement: &mut PreparedStatement,
+        text: &str,
         sink: Option<&mut dyn ResultSink>,
     ) -> Result<End, SqlError> {
         let mut more = statement.step().map_err(|error| self.explain_start(statement, error))?;
@@ -603,7 +604,7 @@ impl QueryControl {
         let width = columns.len();
         // The PRAGMAs name their only column after themselves.
         let is_check = matches!(columns, [only] if INTEGRITY_CHECKS.contains(&&*only.name));
-        if is_check && columns[0].name == INTEGRITY_CHECKS[0] {
+        if is_check && ends_with_full_check(text) {
             corruption::count_check();
         }
         sink.columns(columns);
@@ -696,6 +697,17 @@ impl Limits {
 fn recycle<'to>(mut row: Vec<ValueRef<'_>>) -> Vec<ValueRef<'to>> {
     row.clear();
     row.into_iter().map(|_| unreachable!("the row is empty")).collect()
+}
+
+/// Whether the last statement is `PRAGMA integrity_check` without an argument.
+fn ends_with_full_check(text: &str) -> bool {
+    let last = rq_sql::split::statements(text).filter(|span| !span.is_empty).last();
+    last.is_some_and(|span| match kind(span.text) {
+        Kind::Pragma { name, has_argument, .. } => {
+            !has_argument && name.eq_ignore_ascii_case(INTEGRITY_CHECKS[0])
+        }
+        _ => false,
+    })
 }
 
 #[cfg(test)]
