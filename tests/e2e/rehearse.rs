@@ -262,6 +262,7 @@ fn a_strict_rehearsal_fails_if_a_tool_hides_the_error_of_its_only_write() {
         ("CREATE UNIQUE INDEX one ON author (id > 0)", 3),
         ("BEGIN; INSERT INTO author VALUES (1, 0); COMMIT", 3),
         ("ALTER TABLE missing ADD a", 3),
+        ("CRAETE INDEX one ON author (name)", 3),
         ("CREATE TABLE author (a)", 0),
         ("ALTER TABLE author ADD name", 0),
         ("ALTER TABLE author DROP COLUMN missing", 0),

@@ -14,11 +14,7 @@ use rq_api::{
     results::StatementResult,
 };
 use rq_client::{Client, Request, Statement};
-use rq_sql::{
-    messages::LoggedError,
-    sqlite_messages,
-    token::{Token, tokens},
-};
+use rq_sql::{messages::LoggedError, sqlite_messages, token::tokens};
 use rq_terminal::failure::{Exit, Failure};
 use rq_text::older_releases;
 use serde_json::Value;
@@ -164,20 +160,20 @@ pub(super) async fn sql_errors(node: &mut TemporaryNode) -> Result<SqlErrors, Fa
 
 /// Whether an error has kept a change from being made. `statement` is the start of its statement.
 fn is_failed_write(error: &str, statement: Option<&str>) -> bool {
-    // A failed commit is logged without a statement.
-    let Some(statement) = statement else { return sqlite_messages::is_constraint_violation(error) };
+    if sqlite_messages::is_constraint_violation(error) || sqlite_messages::is_syntax_error(error) {
+        return true;
+    }
+    let statement = statement.unwrap_or_default();
     let has_word = |words: &[&str]| {
         tokens(statement).any(|token| words.iter().any(|word| token.is_word(word)))
     };
-    let Some(verb) = tokens(statement).find(Token::is_significant) else { return false };
 
     // An idempotent migration finds that it has already added or removed an object.
-    if verb.is_word("CREATE") || verb.is_word("ALTER") || verb.is_word("DROP") {
-        let removes = !verb.is_word("CREATE") && has_word(&["DROP", "RENAME"]);
-        let is_removed = removes && sqlite_messages::is_missing_object(error);
-        return !is_removed && !sqlite_messages::is_already_added(error);
+    let is_removed = has_word(&["DROP", "RENAME"]) && sqlite_messages::is_missing_object(error);
+    if is_removed || sqlite_messages::is_already_added(error) {
+        return false;
     }
-    !verb.is_word("SELECT") && has_word(&["INSERT", "REPLACE", "UPDATE", "DELETE", "COMMIT"])
+    has_word(&["CREATE", "ALTER", "DROP", "INTO", "UPDATE", "DELETE"])
 }
 
 /// The code of the event that has logged `error`.
