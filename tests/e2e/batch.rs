@@ -356,6 +356,8 @@ fn a_file_is_read_as_load_reads_it() {
         assert_eq!(node.value("SELECT group_concat(v) FROM t"), "early", "{source}");
     }
 
+    desk.expect("rqctl batch --yes \"$(cat returns.sql)\"", 8, "use --file");
+
     // The checks of a drill are a script too.
     fs::write(desk.path("checks.sql"), "SELECT 1; -- passes\rSELECT 0;\r").unwrap();
     desk.ok("rqctl backup create b");

@@ -2,6 +2,7 @@
 
 use std::{io::Read as _, path::Path};
 
+use rq_sql::token::tokens;
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
@@ -26,6 +27,11 @@ pub(super) fn statement(context: &Context, args: &Batch) -> Result<String, Failu
                     format!("{name} is a file; to run it, use {flag}"),
                 ));
             }
+            (None, Some(sql)) if has_hidden_line(sql) => {
+                let message = "a comment in the statement ends with a carriage return alone, so \
+                               SQLite would ignore the lines after it; use --file instead";
+                return Err(Failure::new(Exit::Invalid, message));
+            }
             (None, Some(sql)) if sql != "-" => sql.to_owned(),
             (None, _) if context.is_in_shell() => {
                 let message =
@@ -35,6 +41,11 @@ pub(super) fn statement(context: &Context, args: &Batch) -> Result<String, Failu
             (None, _) => read(context, Path::new("-"))?,
         };
     Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+/// Whether a `--` comment continues past a carriage return. Only a line feed ends such a comment.
+fn has_hidden_line(sql: &str) -> bool {
+    tokens(sql).any(|token| token.text.starts_with("--") && token.text.trim_end().contains('\r'))
 }
 
 /// The file from which a later run can read the statement again.
