@@ -7,7 +7,7 @@ use std::{
     thread,
 };
 
-use rq_blob::codec::Compression;
+use rq_blob::{codec::Compression, timeout::while_responsive};
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::ProgressMode,
@@ -33,7 +33,11 @@ pub(crate) async fn open(path: &Path, shown: ProgressMode) -> Result<File, Failu
         if path == Path::new("-") {
             return decompressed(StandardInput::open());
         }
-        let mut file = downloaded.map_or_else(|| File::open(&path), Ok)?;
+        let mut file = match downloaded {
+            Some(file) => file,
+            // Opening a pipe waits for its writer, which is no failure of a file system.
+            None => while_responsive(&path, |path| File::open(path))??,
+        };
         let data = file.metadata()?;
         if data.is_dir() {
             return Err(io::ErrorKind::IsADirectory.into());
