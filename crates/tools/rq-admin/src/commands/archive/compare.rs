@@ -5,7 +5,11 @@ use std::{fs, path::Path};
 use rq_archive::{Catalog, Error, Hold, OwnerPosition};
 use rq_client::Client;
 pub use rq_health::history::{Comparison, History, LogPosition};
-use rq_terminal::{failure::{Exit, Failure}, interruption::Cleanup, terminal::warn};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    interruption::Cleanup,
+    terminal::warn,
+};
 
 use super::store::{list, reachable_url, with};
 use crate::{Context, backup::catalog::now, cli::ArchiveUrl, cluster::survey, command_line};
@@ -67,10 +71,10 @@ pub(crate) async fn hold_point(
     let unhold = |name: &str| command_line(&["rqctl", "archive", "unhold", &url, name]);
 
     // A request that a signal abandons may still arrive, even after one that removes the hold.
-    let mut notice = Cleanup::new(
-        format!("a hold may be left, which {} removes", unhold(&hold.name)),
-        async { Err(Failure::new(Exit::OutcomeUnknown, "the store has not responded yet")) },
-    );
+    let mut notice =
+        Cleanup::new(format!("a hold may be left, which {} removes", unhold(&hold.name)), async {
+            Err(Failure::new(Exit::OutcomeUnknown, "the store has not responded yet"))
+        });
     let placing = with(catalog, move |catalog| match catalog.archive.hold(&hold) {
         // Another run holds the same point, and removes its hold if it fails.
         Err(Error::Fenced) => {
