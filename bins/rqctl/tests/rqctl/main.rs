@@ -501,7 +501,7 @@ fn help_and_requests_go_to_standard_output() {
     assert!(names.lines().any(|name| name == "lost-node"), "{names}");
     let ended = run(&home, &["help", "runbook", "lost-node", "-o", "json"]);
     let runbook: Value = serde_json::from_str(&ended.stdout).unwrap();
-    assert_eq!(runbook["title"], "Replace a lost node");
+    assert_eq!(runbook["title"], "Replace a lost node, or move a node to a new disk");
     let server = Server::start(|seen| http_response("200 OK", &seen.body));
     fs::write(home.path().join("body"), "[\"SELECT 1\"]").unwrap();
     let ended = run(&home, &["api", "post", "/db/query", "-d", "@body", "--host", &server.address]);
