@@ -17,7 +17,7 @@ use super::{
     key::Key,
     position::{KeyRange, Position},
     queries::{Queries, TableKey},
-    row_ids, scans,
+    row_ids,
 };
 use crate::{
     cli::Batch,
@@ -205,7 +205,17 @@ pub(super) async fn analyze(
         schema_version: integer(&version)?,
         objects,
         enforces_foreign_keys,
-        computes_whole_subquery: scans::computes_whole_subquery(steps),
+        computes_whole_subquery: computes_whole_subquery(&steps),
+    })
+}
+
+/// Whether a query plan computes a subquery, view or common table expression of `FROM` whole.
+fn computes_whole_subquery(plan: &Rows) -> bool {
+    plan.iter().any(|step| match step.last() {
+        Some(Cell::Text(detail)) => {
+            detail.starts_with("MATERIALIZE") || detail.starts_with("CO-ROUTINE")
+        }
+        _ => false,
     })
 }
 

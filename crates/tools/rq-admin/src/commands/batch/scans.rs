@@ -74,13 +74,6 @@ pub(super) async fn warnings(
     Ok(warnings)
 }
 
-/// Whether a query plan computes a subquery, view or common table expression of `FROM` whole.
-pub(super) fn computes_whole_subquery(plan: Rows) -> bool {
-    let is_whole =
-        |detail: &str| detail.starts_with("MATERIALIZE") || detail.starts_with("CO-ROUTINE");
-    plan_steps(plan).iter().any(|step| is_whole(&step.detail))
-}
-
 /// The children, also those of cascades, in which the statement must find rows without an index.
 async fn foreign_key_scans(
     connection: &Connection,
