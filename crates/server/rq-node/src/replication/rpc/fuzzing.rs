@@ -213,7 +213,7 @@ fn responses() -> Vec<Bytes> {
         version: "v10".to_owned(),
         commit_index: 5,
         leads: true,
-        is_damaged: true,
+        is_damaged: false,
         last_term: 3,
         last_index: 8,
         disk: crate::base::disk_state::DiskState::Short.number(),
