@@ -90,6 +90,13 @@ pub(crate) struct Call<'a> {
     pub(crate) is_export: bool,
 }
 
+impl Call<'_> {
+    /// Whether the call goes through the log, and so waits behind a long write.
+    fn may_queue(&self) -> bool {
+        self.effect == Effect::Write || self.params.level == Level::Strong
+    }
+}
+
 /// The metadata of a response.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ResponseInfo {
@@ -264,7 +271,7 @@ impl Connection {
             return Err(Failure::new(Exit::Interrupted, "interrupted; nothing was sent"));
         }
         let began = Instant::now();
-        let may_queue = call.effect == Effect::Write || call.params.level == Level::Strong;
+        let may_queue = call.may_queue();
         let begin = async {
             tokio::select! {
                 response = self.begin(call) => response.map_err(diagnostic::request_failure),
@@ -336,7 +343,7 @@ impl Connection {
         if call.is_export {
             client = client.with_header(headers::EXPORT, "1");
         }
-        if call.effect == Effect::Write {
+        if call.may_queue() {
             client = long_write::waiting_client(&client, self.timeout);
         }
         loop {
