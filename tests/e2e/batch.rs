@@ -116,7 +116,8 @@ fn the_statement_may_begin_with_a_comment_and_come_from_a_file_or_standard_input
     desk.ok(&format!("rqsh -c '{}'", continuation(&output)));
     for (line, code, text) in [
         ("rqctl batch -y --file none.sql --on-failure 'echo hook $RQ_EXIT_CODE'", 9, "hook 9"),
-        ("rqctl batch -y --file /dev/zero", 8, "longer than 16 MiB"),
+        ("rqctl batch -y --file /dev/zero", 8, "neither a SQLite file nor"),
+        ("yes 'SELECT 1;' | rqctl batch -y -", 8, "longer than 16 MiB"),
         ("rqctl batch -y --file job.sql 'DELETE FROM t'", 2, "cannot be used with"),
         ("rqctl batch -y --dryrun 'DELETE FROM t'", 2, "--dry-run"),
         ("rqsh -c '.batch --yes -'", 2, "standard input"),

@@ -46,15 +46,15 @@ fn the_named_index_avoids_the_scan() {
     ] {
         let plan = format!("rqctl batch --dry-run {arguments}");
         let output = desk.expect(&plan, 0, index);
-        assert_eq!(output.matches("Warning").count(), 1, "{output}");
+        assert_eq!(output.matches("To avoid that").count(), 1, "{output}");
         execute(&node, after(&output, "To avoid that: "));
         let output = desk.ok(&plan);
-        assert!(!output.contains("Warning"), "{arguments}: {output}");
+        assert!(!output.contains("To avoid that"), "{arguments}: {output}");
         execute(&node, &format!("DROP INDEX {index}"));
     }
     for sql in ["DELETE FROM t", "DELETE FROM t WHERE id IN small"] {
         let output = desk.ok(&format!("rqctl batch --dry-run '{sql}'"));
-        assert!(!output.contains("Warning"), "{sql}: {output}");
+        assert!(!output.contains("To avoid that"), "{sql}: {output}");
     }
 }
 
