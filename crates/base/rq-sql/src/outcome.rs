@@ -117,7 +117,10 @@ impl ErrorKind {
 
     /// Whether SQLite with its usual limits would have run the statement: what follows it may rely on that.
     pub fn is_refusal(self) -> bool {
-        matches!(self, Self::NotAuthorized | Self::Parameters | Self::Budget | Self::TooBig)
+        matches!(
+            self,
+            Self::NotAuthorized | Self::Parameters | Self::Budget | Self::StepLimit | Self::TooBig
+        )
     }
 }
 
