@@ -391,7 +391,7 @@ fn a_restore_into_an_empty_database_never_erases_what_arrives_meanwhile() {
         (&before_load, "restore run old.sql --if-missing", 0, "nothing to do"),
         (&before_load, "boot old.db", 11, "another client"),
         (&before_load, "load old.db", 11, "another client"),
-        (&before_load, "restore run old.db --table t", 3, "nothing was loaded"),
+        (&before_load, "restore run old.db --table t", 11, "nothing was loaded"),
         (&before_hold, "load old.db", 11, "another client"),
         (&before_hold, "restore run old.db --table t", 11, "another client"),
     ] {

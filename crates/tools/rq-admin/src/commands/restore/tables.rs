@@ -309,6 +309,12 @@ async fn send(
             ));
         }
     }
+    let loaded = loaded.map_err(|error| match error {
+        rq_client::Error::Refused { status: 409, message, .. } => {
+            Failure::new(Exit::Refused, message)
+        }
+        error => error.into(),
+    });
     loaded?.results.into_iter().try_for_each(|result| match result {
         StatementResult::Error { message, .. } => {
             // A table that was renamed keeps the names of its indexes and triggers.
