@@ -32,7 +32,8 @@ const recipes: Record<string, () => Promise<Transaction>> = {
   },
   kysely: async () => {
     const db = new Kysely<{ notes: { text: string } }>({ dialect: new LibsqlDialect({ url }) });
-    return (work) => db.transaction().execute((tx) => work((text) => tx.insertInto("notes").values({ text }).execute()));
+    return (work) =>
+      db.transaction().execute((tx) => work((text) => tx.insertInto("notes").values({ text }).execute()));
   },
   knex: async () => (work) => knex.transaction((tx) => work(async (text) => await tx("notes").insert({ text }))),
   typeorm: async () => {
