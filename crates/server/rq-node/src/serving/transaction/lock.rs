@@ -112,7 +112,7 @@ struct Holder {
     _turn: Option<OwnedMutexGuard<()>>,
 }
 
-/// A guard that prevents the write lock from being revoked while a call of its holder runs.
+/// A guard that keeps the holder of the write lock from counting as idle while its call runs.
 pub(crate) struct LockUseGuard<'a> {
     lock: &'a WriteLock,
     id: u64,
@@ -478,12 +478,12 @@ mod tests {
         let lock = write_lock();
         let _in_use = lock.acquire(claimant(1)).await;
         let statement = || tokio::time::timeout(minute, lock.abort_at_hold_limit(1));
-        let (impatient, aborted) =
+        let (short_wait, aborted) =
             tokio::join!(lock.share(Some(Duration::from_secs(1))), statement());
-        assert!(impatient.is_err() && aborted.is_err());
+        assert!(short_wait.is_err() && aborted.is_err());
 
-        let (patient, aborted) = tokio::join!(lock.share(None), statement());
-        assert!(patient.is_ok() && aborted.is_ok());
+        let (long_wait, aborted) = tokio::join!(lock.share(None), statement());
+        assert!(long_wait.is_ok() && aborted.is_ok());
         assert_eq!(lock.abort_reason(1), Some(AbortReason::HeldTooLong));
     }
 

@@ -1,4 +1,4 @@
-//! Warns about the files that the choice of a backup, or its reading, passes over.
+//! Warns about the files that the choice of a backup, or its reading, skips.
 
 use std::{cmp::Reverse, path::Path};
 
