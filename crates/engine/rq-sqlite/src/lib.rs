@@ -217,6 +217,8 @@ pub use shrink::pages::ShrinkRefusal;
 pub use shrink_step::{PathLink, ShrinkStep};
 pub use statement::pragma::{ends_with_request, is_true};
 pub use transcript::{RecordedStep, Transcript};
+#[cfg(target_os = "linux")]
+pub use vfs::mapped_index::survive_full_disk;
 pub use vfs::write_back::PacedFile;
 pub use vfs::{FaultDisk, remote::PageSource};
 #[cfg(feature = "testing")]

@@ -102,6 +102,15 @@ pub(crate) fn install() {
         let pwrite = unsafe { mem::transmute::<Pwrite, SystemCall>(counting_pwrite) };
         // SAFETY: the replacement has the signature of `pwrite`. Builds without `pwrite` ignore the name.
         unsafe { replace(vfs, c"pwrite".as_ptr(), Some(pwrite)) };
+        #[cfg(target_os = "linux")]
+        {
+            type Truncate = unsafe extern "C" fn(c_int, libc::off_t) -> c_int;
+            // SAFETY: the function has the signature of `ftruncate`, with which SQLite calls it.
+            let truncate =
+                unsafe { mem::transmute::<Truncate, SystemCall>(super::mapped_index::truncate) };
+            // SAFETY: the name ends with a NUL byte; the function lives forever.
+            unsafe { replace(vfs, c"ftruncate".as_ptr(), Some(truncate)) };
+        }
     });
 }
 

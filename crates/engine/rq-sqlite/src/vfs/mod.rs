@@ -18,6 +18,8 @@
 pub(crate) mod disk_full;
 #[cfg(feature = "testing")]
 pub(crate) mod faults;
+#[cfg(target_os = "linux")]
+pub(crate) mod mapped_index;
 pub(crate) mod outside;
 pub(crate) mod remote;
 #[cfg(feature = "testing")]
