@@ -147,7 +147,8 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
         member
     });
     let local_read = "/db/query?level=none&q=SELECT+1";
-    wait_until("the replica knows", || members[2].get(local_read).text().contains("not ready"));
+    // The replica refuses even before its leader has told it of the restore.
+    assert!(members[2].get(local_read).text().contains("not ready"));
 
     let steps = ["BEGIN", "SELECT count(*) FROM sqlite_schema"];
     let steps = steps.map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
