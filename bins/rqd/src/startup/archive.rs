@@ -197,7 +197,7 @@ impl Database for ArchiveSource {
     }
 
     fn has_space_for(&self, bytes: u64) -> bool {
-        self.node.has_space_for(bytes)
+        self.node.admits_archive_file(bytes)
     }
 
     fn awaited(&self) -> u64 {
@@ -239,6 +239,10 @@ impl DatabaseWriter for ArchiveSource {
 
     fn pages_written_since(&self, index: u64) -> Option<PageSet> {
         self.node.pages_written_since(index)
+    }
+
+    fn guard_upload(&self) -> rq_blob::SpaceGuard {
+        Arc::new(self.node.guard_upload())
     }
 
     fn limit_reader(&self, reader: PageReaderHandle) {

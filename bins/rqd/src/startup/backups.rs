@@ -126,6 +126,10 @@ impl Database for BackupSource {
         }
     }
 
+    fn guard_upload(&self) -> Option<rq_blob::SpaceGuard> {
+        Some(Arc::new(self.0.guard_upload()))
+    }
+
     async fn stream(&self) -> Result<DatabaseStream, Box<dyn Error + Send + Sync>> {
         let backup = self.0.backup(CopyForm::Wal, true, Duration::ZERO).await?;
         let bytes = backup.bytes;

@@ -208,6 +208,8 @@ impl CdcSender {
     fn gather(&self, changes: &mut UndeliveredChanges<'_>) -> Option<(Batch, u64)> {
         let config = self.sender.config();
         let (mut batch, mut last, mut deadline) = (Batch::default(), None, None);
+        // On a full disk, each entry leaves a gap. Consecutive ones are reported as one.
+        let mut gap = None;
         while batch.entries() < config.batch_entries_max && !batch.is_large() {
             let left = deadline.map_or(POLL_INTERVAL, |deadline: Instant| {
                 deadline.saturating_duration_since(Instant::now())
@@ -216,15 +218,12 @@ impl CdcSender {
             self.progress.set_failing(next.is_err());
             match next {
                 Ok(Some(Recorded::Entry { index, clock_ms, changes })) => {
+                    self.report_gap(gap.take());
                     self.sender.add(&mut batch, index, clock_ms, changes);
                     last = Some(index);
                 }
                 Ok(Some(Recorded::Gap { index, reason })) => {
-                    self.sender.counts.gaps.fetch_add(1, Ordering::Relaxed);
-                    tracing::error!(
-                        component = "cdc-service",
-                        "changes are missing up to entry {index}, and cannot be sent: {reason}"
-                    );
+                    gap = Some((index, reason));
                     last = Some(index);
                 }
                 Ok(None) => break,
@@ -241,6 +240,16 @@ impl CdcSender {
             }
             deadline.get_or_insert_with(|| Instant::now() + config.batch_time_max);
         }
+        self.report_gap(gap);
         last.map(|last| (batch, last))
+    }
+
+    fn report_gap(&self, gap: Option<(u64, String)>) {
+        let Some((index, reason)) = gap else { return };
+        self.sender.counts.gaps.fetch_add(1, Ordering::Relaxed);
+        tracing::error!(
+            component = "cdc-service",
+            "changes are missing up to entry {index}, and cannot be sent: {reason}"
+        );
     }
 }

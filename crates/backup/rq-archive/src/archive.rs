@@ -3,7 +3,6 @@
 use std::{
     collections::HashMap,
     fmt,
-    os::unix::fs::MetadataExt as _,
     path::Path,
     sync::{Arc, Mutex},
 };
@@ -187,11 +186,9 @@ impl Archive {
         vec![(key, time.to_string())]
     }
 
-    /// Whether the archive is a directory on the same file system as `path`.
-    pub(crate) fn shares_disk_with(&self, path: &Path) -> bool {
-        let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
+    /// Whether the archive is a directory, and so may be on the disk of the database.
+    pub(crate) fn is_directory(&self) -> bool {
         self.store.provider().is_none()
-            && device(Path::new(&self.to_string())).is_some_and(|own| Some(own) == device(path))
     }
 
     /// Fetches a small JSON file, if it exists.

@@ -22,7 +22,7 @@ use tokio::{sync::watch, time::MissedTickBehavior};
 use crate::{
     config::BackupConfig,
     content::Chunks,
-    destination::Origin,
+    destination::{Guards, Origin},
     error::Error,
     foreign::{ForeignBackup, ForeignBackups},
     keep::{Keep, RetentionCandidate},
@@ -75,6 +75,11 @@ pub trait Database: Send + Sync + 'static {
     ) -> impl Future<Output = Result<DatabaseStream, Box<dyn error::Error + Send + Sync>>> + Send
     {
         async { Err(io::Error::from(io::ErrorKind::StorageFull).into()) }
+    }
+
+    /// Begins to watch an upload, which must not take the space that the database needs.
+    fn guard_upload(&self) -> Option<rq_blob::SpaceGuard> {
+        None
     }
 
     /// Runs an integrity check on a copy.
@@ -320,8 +325,8 @@ impl<D: Database> Backups<D> {
             }
             self.check_leadership()
         };
-        let digest =
-            self.config.store.put(&name, &origin, time, chunks, &before_commit, stop).await?;
+        let guards = Guards { space: self.database.guard_upload(), before_commit: &before_commit };
+        let digest = self.config.store.put(&name, &origin, time, chunks, guards, stop).await?;
         drop(copy);
         let verified = if self.config.verify {
             self.verify(&name, &digest, stop).await?;
@@ -355,7 +360,8 @@ impl<D: Database> Backups<D> {
         let (chunks, _copy) = self.read_database(Treatment::Unchanged, stop).await?;
         let before_commit = || self.check_leadership();
         let time = self.database.now();
-        let digest = store.put(&name, origin, time, chunks, &before_commit, stop).await?;
+        let guards = Guards { space: self.database.guard_upload(), before_commit: &before_commit };
+        let digest = store.put(&name, origin, time, chunks, guards, stop).await?;
         tracing::warn!(
             component = "uploader",
             "the database is damaged, so its backup at {store} is stored unchecked as {name}, and no \

@@ -96,8 +96,12 @@ impl ManifestFacts {
     }
 }
 
-/// Called just before a backup becomes visible. An error aborts the upload.
-pub(crate) type BeforeCommit<'a> = &'a (dyn Fn() -> Result<(), Error> + Sync);
+/// The checks that can abort an upload.
+pub(crate) struct Guards<'a> {
+    pub(crate) space: Option<rq_blob::SpaceGuard>,
+    /// Called just before the backup becomes visible.
+    pub(crate) before_commit: &'a (dyn Fn() -> Result<(), Error> + Sync),
+}
 
 /// A store, and the configured name of the backup in it.
 #[derive(Debug)]
@@ -199,7 +203,7 @@ impl Destination {
         origin: &Origin,
         time: Timestamp,
         chunks: Chunks,
-        before_commit: BeforeCommit<'_>,
+        guards: Guards<'_>,
         stop: &mut Stop,
     ) -> Result<Digest, Error> {
         let blob = self.blob(name)?;
@@ -210,9 +214,12 @@ impl Destination {
             UploadOptions { metadata, part_bytes: PART_BYTES, ..UploadOptions::default() };
         let mut upload = unless_stopped(stop, async { Ok(blob.upload(options).await?) }).await?;
         upload.expect(chunks.uncompressed_bytes);
+        if let Some(guard) = guards.space {
+            upload.set_space_guard(guard);
+        }
         let store = async {
             let digest = unless_stopped(stop, send(chunks, &mut upload)).await?;
-            before_commit()?;
+            (guards.before_commit)()?;
             if self.id_key().is_none() {
                 let path = blob.local_path().unwrap_or(Path::new(name));
                 commit_despite_shutdown(&mut upload, stop).await?;

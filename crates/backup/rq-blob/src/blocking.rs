@@ -116,6 +116,11 @@ impl BlockingUpload {
         self.bytes
     }
 
+    /// See [`Upload::set_space_guard`].
+    pub fn set_space_guard(&mut self, guard: crate::SpaceGuard) {
+        self.upload.as_mut().expect("only a commit takes the upload").set_space_guard(guard);
+    }
+
     /// Makes the blob visible and durable. A local file gets the modification time `modified`.
     /// Returns false if its name has been taken meanwhile; an object is replaced then.
     ///

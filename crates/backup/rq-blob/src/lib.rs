@@ -53,7 +53,7 @@ pub use local::{check_writable, create_parents};
 pub use progress::{JobProgress, STALL_LIMIT, Step};
 pub use store::BlobStore;
 pub use unknown_data::UnknownData;
-pub use upload::{Upload, UploadOptions};
+pub use upload::{SpaceGuard, Upload, UploadOptions};
 
 #[cfg(test)]
 mod tests;

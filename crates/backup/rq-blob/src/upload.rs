@@ -6,6 +6,7 @@ use std::{
     fs::File,
     io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use bytes::Bytes;
@@ -14,6 +15,7 @@ use tokio::task::JoinSet;
 
 use crate::{
     AtomicFile, Error, Step, TemporaryName,
+    atomic_file::directory_of,
     blob::Location,
     cloud::Bucket,
     durability::sync_file,
@@ -35,6 +37,10 @@ const STREAM_PART_BYTES: u64 = 1 << 20;
 /// A local file is synced after this many parts. A single sync at the end would show no progress
 /// for as long as a slow share takes for the whole file.
 const PARTS_PER_SYNC: u64 = 16;
+
+/// Is asked before each part of a local file is written, and may block. It gets the directory, the
+/// bytes written so far, and the size of the part. Its error ends the upload.
+pub type SpaceGuard = Arc<dyn Fn(&Path, u64, u64) -> io::Result<()> + Send + Sync>;
 
 /// The settings of an [`Upload`].
 #[derive(Clone, Debug)]
@@ -76,6 +82,7 @@ pub struct Upload {
     /// The number of parts sent.
     parts: u64,
     has_expected_size: bool,
+    space_guard: Option<SpaceGuard>,
 }
 
 enum Sink {
@@ -175,6 +182,7 @@ impl Upload {
             part_bytes,
             parts: 0,
             has_expected_size: false,
+            space_guard: None,
         })
     }
 
@@ -184,6 +192,11 @@ impl Upload {
             let needed = usize::try_from(bytes.div_ceil(PARTS_PLANNED)).unwrap_or(usize::MAX);
             (self.part_bytes, self.has_expected_size) = (self.part_bytes.max(needed), true);
         }
+    }
+
+    /// Lets `guard` stop a local upload before it fills a disk. An upload to a bucket ignores it.
+    pub fn set_space_guard(&mut self, guard: SpaceGuard) {
+        self.space_guard = Some(guard);
     }
 
     /// Appends data. Waits while the maximum number of parts is being uploaded.
@@ -304,7 +317,11 @@ impl Upload {
         match &mut self.sink {
             Sink::Local { path, writer, .. } => {
                 let needs_sync = self.parts.is_multiple_of(PARTS_PER_SYNC);
+                let (guard, directory) = (self.space_guard.clone(), directory_of(path).to_owned());
                 let write = move |file: &File| {
+                    if let Some(guard) = guard {
+                        guard(&directory, file.metadata()?.len(), length as u64)?;
+                    }
                     part.iter().try_for_each(|chunk| local::write_all(file, chunk))?;
                     if needs_sync { sync_file(file) } else { Ok(()) }
                 };

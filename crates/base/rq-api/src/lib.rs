@@ -22,6 +22,7 @@ pub mod changes;
 pub mod results;
 
 pub mod bodies;
+pub mod disk;
 pub mod latency;
 pub mod membership;
 pub mod metrics;

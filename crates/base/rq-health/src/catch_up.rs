@@ -54,16 +54,17 @@ pub(crate) fn transfer(cluster: &Cluster, member: &Member) -> Option<Problem> {
 
 pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let (id, state) = (&member.node.id, member.state.as_ref().ok()?);
-    if !member.node.is_voter || cluster.votes(None).voters == 1 {
+    let has_snapshot_error = state.document["catch_up"]["snapshot_error"].is_string();
+    let is_stuck = has_snapshot_error && state.disk.apply.obstacle().is_some();
+    if !is_stuck && (!member.node.is_voter || cluster.votes(None).voters == 1) {
         return None;
     }
-    let is_lagging = cluster.is_lagging(member);
+    let is_lagging = is_stuck || cluster.is_lagging(member);
     if let Some((free, needed)) = snapshot_shortage(cluster, state) {
-        let (effect, severity) = if is_lagging {
-            ("cannot catch up", Severity::Critical)
-        } else {
-            ("could not catch up after an outage", Severity::Warning)
-        };
+        let effect =
+            if is_lagging { "cannot catch up" } else { "could not catch up after an outage" };
+        let severity =
+            if is_lagging && member.node.is_voter { Severity::Critical } else { Severity::Warning };
         let [missing, free, needed] = [needed - free, free, needed].map(friendly_bytes);
         let what = format!(
             "node {id} {effect}: a snapshot of the database needs {needed}, and its disk has {free} free"

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use rq_api::{
+    disk::{self, ApplyState, DiskStatus},
     nodes::{Contact, Node},
     status::{Archive, Release, Status},
 };
@@ -10,7 +11,7 @@ use rq_text::peer::{PeerErrorKind, PeerFailure};
 use serde_json::{Value, json};
 
 use crate::{
-    Impairment, ImpairmentKind, jobs,
+    Impairment, ImpairmentKind, jobs, older_nodes,
     store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
     warnings::ReportedWarning,
 };
@@ -54,6 +55,8 @@ pub struct MemberStatus {
     pub database_bytes: u64,
     /// The free space on its data disk, if reported.
     pub free_bytes: Option<u64>,
+    /// Whether it can apply writes, and what takes the space of its disk.
+    pub disk: DiskStatus,
     /// Its leadership priority.
     pub leader_priority: u64,
     /// When it made the last automatic backup, if it makes any.
@@ -163,6 +166,22 @@ impl Cluster {
         }
     }
 
+    /// The voters below `-limit-free-space`, if a majority would need one of them while `name` and
+    /// all drained members are stopped. The cluster would then refuse writes.
+    pub fn full_voters_needed_without(&self, name: &str) -> Vec<&str> {
+        let mut full = Vec::new();
+        for member in &self.members {
+            let id = member.node.id.as_str();
+            let remains = member.node.is_voter && id != name && self.drained_until(id).is_none();
+            let is_full =
+                member.state.as_ref().is_ok_and(|state| state.disk.apply == ApplyState::BelowLimit);
+            if remains && is_full && self.is_healthy(member) {
+                full.push(id);
+            }
+        }
+        if self.votes_while_stopped(name).spare() >= Some(full.len()) { Vec::new() } else { full }
+    }
+
     /// Counts the voters that can commit a write now. A node that is not ready still stores entries.
     pub fn votes_for_writes(&self) -> Votes {
         let stores = |member: &&Member| {
@@ -179,9 +198,7 @@ impl Cluster {
     pub(crate) fn is_healthy(&self, member: &Member) -> bool {
         let is_fit = member.state.as_ref().map_or(true, |state| {
             // A node that cannot apply entries cannot become the leader, and its log fills its disk.
-            let applies = !state.has(ImpairmentKind::ApplyStalled);
-            state.stores()
-                && applies
+            state.disk.apply.obstacle().is_none()
                 && !state.is_blank
                 && (state.is_ready || self.leader().is_none())
         });
@@ -321,13 +338,6 @@ impl MemberStatus {
         Some(&self.impairments.iter().find(|impairment| impairment.refuses_writes())?.message)
     }
 
-    /// Whether it cannot store or apply log entries, as on a full disk.
-    pub fn is_stalled(&self) -> bool {
-        self.impairments.iter().any(|impairment| {
-            matches!(impairment.kind, ImpairmentKind::LogWaits | ImpairmentKind::ApplyStalled)
-        })
-    }
-
     /// The report that its database is damaged, if it has one.
     pub fn damage(&self) -> Option<&str> {
         let is_damage = |impairment: &&Impairment| impairment.kind == ImpairmentKind::Damaged;
@@ -350,13 +360,17 @@ impl MemberStatus {
     pub fn read(status: Status) -> Self {
         let document = json!(status);
         let own = status.store.iter().flat_map(Impairment::list);
-        let impairments =
+        let impairments: Vec<_> =
             own.chain(service_errors(&status)).chain(jobs::stalls(&document)).collect();
         let (makes_backups, has_archive) =
             (status.auto_backups.is_some(), status.archive.is_some());
         let (store, mux) = (status.store.unwrap_or_default(), status.mux.unwrap_or_default());
         let (backups, archive) =
             (status.auto_backups.unwrap_or_default(), status.archive.unwrap_or_default());
+        let disk = store
+            .other
+            .get(disk::STATUS_KEY)
+            .and_then(|disk| serde_json::from_value(disk.clone()).ok());
         let followed = status.followed_archive;
         let is_failing = archive.error.is_some() || is_foreign(&archive);
         // The first release has the same version number, but reports no free space.
@@ -374,6 +388,7 @@ impl MemberStatus {
                 && (store.raft.term, store.raft.applied_index) == (0, 0),
             database_bytes: store.sqlite3.db_size,
             free_bytes: store.dir_free,
+            disk: disk.unwrap_or_else(|| older_nodes::disk_status(&impairments)),
             leader_priority: store
                 .other
                 .get("leader_priority")

@@ -8,9 +8,6 @@ use rq_api::status::{Release, friendly_bytes};
 
 use crate::{Cluster, MemberStatus};
 
-/// Less free space than this is not worth a command, whatever its share of the database.
-const SUGGESTED_BYTES_MIN: u64 = 10_000_000;
-
 /// The free pages of a cluster's database. All members have the same pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FreePages {
@@ -35,9 +32,9 @@ impl FreePages {
         })
     }
 
-    /// Whether `rqctl shrink` would return much: at least 10 MB, and a quarter of the database.
+    /// Whether `rqctl shrink` is available, and would return much.
     pub fn is_worth_shrinking(&self) -> bool {
-        self.can_shrink && self.bytes >= SUGGESTED_BYTES_MIN.max(self.database_bytes / 4)
+        self.can_shrink && rq_api::disk::is_worth_shrinking(self.bytes, self.database_bytes)
     }
 }
 

@@ -1,6 +1,8 @@
-//! Recognizes the impairments of nodes up to 0.5.0, which send only messages.
+//! Derives what older nodes do not report. Those up to 0.5.0 send only the messages of impairments.
 //!
 //! The texts here are those of the releases, so they never change, and no new kind is added.
+
+use rq_api::disk::{ApplyState, DiskStatus};
 
 use crate::{Impairment, ImpairmentKind};
 
@@ -48,4 +50,21 @@ fn remedy(message: &str) -> Option<String> {
 pub(crate) fn archive_owner(impairment: &Impairment) -> Option<&str> {
     let (_, rest) = impairment.message.split_once("it is the archive of cluster ")?;
     rest.split([':', '.']).next().filter(|_| impairment.kind == ImpairmentKind::StoreFailing)
+}
+
+/// Whether a node up to 0.9.0 can apply writes, which it reports only through its impairments.
+pub(crate) fn disk_status(impairments: &[Impairment]) -> DiskStatus {
+    use ImpairmentKind::{ApplyStalled, DiskFull, Excluded, LogWaits, Stopped};
+
+    let mut disk = DiskStatus::default();
+    for Impairment { kind, message, .. } in impairments {
+        if matches!(kind, LogWaits | ApplyStalled | Excluded | Stopped) {
+            disk.apply = ApplyState::CannotApply { reason: message.clone() };
+            break;
+        }
+        if *kind == DiskFull {
+            disk.apply = ApplyState::BelowLimit;
+        }
+    }
+    disk
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use rq_api::{disk::DiskUser, status::friendly_bytes};
+
 use crate::{
     Check, Impairment, ImpairmentKind, Problem, Severity,
     applications::{self, ApplicationState},
@@ -182,6 +184,12 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
     let Ok(state) = &member.state else { return Vec::new() };
     let id = &member.node.id;
     let describe = |impairment: &Impairment| {
+        let is_replaying =
+            impairment.kind == ImpairmentKind::SlowEntry && cluster.lag(member) > Some(0);
+        if is_replaying {
+            let what = format!("node {id} is applying a long write that the leader has finished");
+            return Problem::new(what, "wait: only the reads on that node are behind meanwhile");
+        }
         let stops_writes = impairment.refuses_writes() || impairment.blocks_writes;
         let is_critical = stops_writes || impairment.kind == ImpairmentKind::Damaged;
         let severity = if is_critical { Severity::Critical } else { Severity::Warning };
@@ -203,6 +211,14 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
         .filter(|report| !is_reported_elsewhere(report))
         .map(describe)
         .collect();
+    for DiskUser { name, bytes, remedy, .. } in &state.disk.users {
+        let what = format!("node {id} uses {} of its disk for {name}", friendly_bytes(*bytes));
+        problems.push(Problem::new(what, remedy).rated(Check::Disk, Severity::Warning));
+    }
+    if state.disk.apply.obstacle().is_some() {
+        // The cause is reported, and waiting does not help.
+        return problems;
+    }
     if let Some(transfer) = catch_up::transfer(cluster, member) {
         problems.push(transfer);
     } else if let Some(lag) =

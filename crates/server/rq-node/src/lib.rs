@@ -136,4 +136,4 @@ pub use state_machine::cdc::{
     excerpt::{FetchOutcome, Wanted},
 };
 pub use state_machine::current_entry::RunningWrite;
-pub use state_machine::space::SpaceShortage;
+pub use state_machine::space::policy::SpaceShortage;

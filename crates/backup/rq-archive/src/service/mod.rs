@@ -148,6 +148,8 @@ pub trait DatabaseWriter {
     fn pages_written_since(&self, index: u64) -> Option<PageSet>;
     /// Closes a reader that stays open during an upload, before the WAL can fill the disk.
     fn limit_reader(&self, reader: PageReaderHandle);
+    /// Begins to watch an upload, which must not take the space that the database needs.
+    fn guard_upload(&self) -> rq_blob::SpaceGuard;
 }
 
 /// The archiving threads. They exit soon after this is dropped.

@@ -231,8 +231,8 @@ fn store_shortcut(
     mut moment: TrackedSnapshot,
 ) -> Result<(), Error> {
     let database = &shared.database;
-    let Some(writer) = database.writer().filter(|_| database.admit_copy(draft.bytes()).is_err())
-    else {
+    let needs_stream = database.admit_copy(shared.bytes_to_spool(&draft)).is_err();
+    let Some(writer) = database.writer().filter(|_| needs_stream) else {
         let spooled = draft.spool(&mut moment, shared)?;
         drop((moment, draft));
         return uploads.shortcut(&spooled);
@@ -448,7 +448,7 @@ impl Recorder {
         let shared = Arc::clone(&self.shared);
         // Files must reach the store in order, so only one without a predecessor in the spool can be streamed.
         let needs_stream = self.uploads.waiting.load(Ordering::Relaxed) == 0
-            && !shared.database.has_space_for(draft.bytes());
+            && !shared.database.has_space_for(shared.bytes_to_spool(draft));
         let Some(writer) = shared.database.writer().filter(|_| needs_stream) else {
             return self.has_space_for(draft).then(|| draft.spool(moment, &shared)).transpose();
         };

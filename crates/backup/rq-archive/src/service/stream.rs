@@ -5,12 +5,14 @@
 //! is not repeated from the same state: the recorder plans a new file after a delay.
 
 use std::{
-    io::{self, Write},
+    fs::File,
+    io::{self, BufReader, Write},
     path::Path,
     sync::atomic::Ordering,
     time::{Duration, Instant},
 };
 
+use jiff::Timestamp;
 use rq_blob::BlockingUpload;
 use rq_sqlite::TrackedSnapshot;
 
@@ -23,6 +25,9 @@ use crate::Error;
 
 /// The initial and the maximum delay after a failed file. The delay doubles after each failure.
 const DELAYS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(300));
+
+/// A spooled file is read in pieces of this size.
+const COPY_BYTES: usize = 256 << 10;
 
 const CANCELLED: &str = "the disk has no space for a temporary file, and an upload from the live database was \
     cancelled, because the WAL grew too much or the database was replaced; free disk space, or pause large writes";
@@ -59,7 +64,6 @@ impl RetrySchedule {
 struct GuardedUpload<'a> {
     upload: BlockingUpload,
     shared: &'a ServiceState,
-    shares_disk: bool,
 }
 
 impl Write for GuardedUpload<'_> {
@@ -68,16 +72,59 @@ impl Write for GuardedUpload<'_> {
         if is_stopped.load(Ordering::Relaxed) || database.leadership().is_none() {
             return Err(io::Error::other("this process no longer writes the archive"));
         }
-        // The file may take half of the free space, and leaves the rest to the database.
-        if self.shares_disk && !database.has_space_for(self.upload.bytes() + bytes.len() as u64) {
-            return Err(io::ErrorKind::StorageFull.into());
-        }
         self.upload.write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
         self.upload.flush()
     }
+}
+
+impl ServiceState {
+    /// The space that a node needs to spool a file, and then to copy it to a directory on the same disk.
+    pub(super) fn bytes_to_spool(&self, file: &FilePlan) -> u64 {
+        if self.archive.is_directory() { file.bytes().saturating_mul(2) } else { file.bytes() }
+    }
+}
+
+/// Begins an upload that stops before it takes the database's space. `None` if the name is taken.
+fn begin_upload(
+    shared: &ServiceState,
+    name: &str,
+    bytes: u64,
+    time: Timestamp,
+) -> Result<Option<BlockingUpload>, Error> {
+    let metadata = shared.archive.time_metadata(time);
+    let mut upload = shared.archive.store.begin_creating(name, bytes, metadata)?;
+    if let Some((upload, writer)) = upload.as_mut().zip(shared.database.writer()) {
+        upload.set_space_guard(writer.guard_upload());
+    }
+    Ok(upload)
+}
+
+fn upload_error(name: &str, error: io::Error) -> Error {
+    match error.downcast::<rq_blob::Error>() {
+        Ok(error) => error.into(),
+        Err(error) => Error::file(Path::new(name))(error),
+    }
+}
+
+/// Copies a spooled file into the store. Returns false if the name is taken.
+pub(super) fn copy_spooled(
+    shared: &ServiceState,
+    name: &str,
+    source: &Path,
+    time: Timestamp,
+) -> Result<bool, Error> {
+    if !shared.archive.is_directory() || shared.database.writer().is_none() {
+        return shared.archive.create(name, source, time);
+    }
+    let mut file = File::open(source).map_err(Error::file(source))?;
+    let bytes = file.metadata().map_err(Error::file(source))?.len();
+    let Some(mut upload) = begin_upload(shared, name, bytes, time)? else { return Ok(false) };
+    let mut reader = BufReader::with_capacity(COPY_BYTES, &mut file);
+    io::copy(&mut reader, &mut upload).map_err(|error| upload_error(name, error))?;
+    Ok(upload.commit(time.into())?)
 }
 
 impl FilePlan {
@@ -89,22 +136,14 @@ impl FilePlan {
         shared: &ServiceState,
         uploads: &Uploads,
     ) -> Result<SpooledFile, Error> {
-        let (archive, header, mut file) = (&shared.archive, self.header(), self.file(shared, 0));
+        let (header, mut file) = (self.header(), self.file(shared, 0));
         let name = file.name.clone();
         let create = || {
-            let metadata = archive.time_metadata(header.time);
-            let Some(upload) = archive.store.begin_creating(&name, self.bytes(), metadata)? else {
+            let Some(upload) = begin_upload(shared, &name, self.bytes(), header.time)? else {
                 return Ok(false);
             };
-            // The upload's step is due by now, in case this call hangs.
-            let shares_disk = archive.shares_disk_with(&shared.settings.scratch);
-            let mut guarded = GuardedUpload { upload, shared, shares_disk };
-            let failed = |error: io::Error| match error.kind() {
-                io::ErrorKind::StorageFull => Error::Database(format!(
-                    "not enough free disk space in {archive} for {name}; add space, or move the archive to another disk"
-                )),
-                _ => Error::file(Path::new(&name))(error),
-            };
+            let mut guarded = GuardedUpload { upload, shared };
+            let failed = |error| upload_error(&name, error);
             self.write(moment, shared, &mut guarded, failed)?;
             file.bytes = guarded.upload.bytes();
             Ok(guarded.upload.commit(header.time.into())?)

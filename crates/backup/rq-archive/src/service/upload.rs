@@ -346,7 +346,7 @@ impl Uploads {
 
     fn store(&self, spooled: &SpooledFile) -> Result<(), Error> {
         let SpooledFile { file, header, path: Some(path) } = spooled else { return Ok(()) };
-        let create = || self.shared.archive.create(&file.name, &path.0, header.time);
+        let create = || super::stream::copy_spooled(&self.shared, &file.name, &path.0, header.time);
         self.retry(|| self.create(&file.name, header, create))?;
         self.count(file);
         Ok(())

@@ -145,6 +145,13 @@ impl DatabaseWriter for SmallDisk {
         None
     }
 
+    fn guard_upload(&self) -> rq_blob::SpaceGuard {
+        let is_full = *self.free_bytes.lock().unwrap() < 100_000;
+        Arc::new(move |_, _, _| {
+            if is_full { Err(std::io::Error::other("move it to another disk")) } else { Ok(()) }
+        })
+    }
+
     fn limit_reader(&self, reader: PageReaderHandle) {
         self.streams.fetch_add(1, SeqCst);
         if self.cancels.load(SeqCst) {

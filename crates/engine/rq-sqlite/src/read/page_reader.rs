@@ -72,7 +72,7 @@ pub enum PageReadError {
 }
 
 /// The size of a database in bytes, including what is still in its WAL.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DatabaseSize {
     /// The size of all pages. The file has this size after a checkpoint.
     pub total: u64,

@@ -1,7 +1,5 @@
 //! `/mount/call`, `/mount/pages` and `/app/v1/NAME`: the protocols of `rqctl mount` and `rqctl app`.
 
-use std::{fs::File, io};
-
 use http::{HeaderMap, StatusCode};
 use rq_mount_protocol::{Message, directory::PATH_PREFIX};
 use rq_node::{Error, PageResponse};
@@ -51,10 +49,10 @@ pub(crate) async fn pages(call: &mut HttpCall<'_>) -> Reply {
     };
     match async { call.service.node()?.mount_pages(request, &call.route()).await }.await {
         Ok(PageResponse::Memory(bytes)) => binary(bytes),
-        Ok(PageResponse::File(file)) => {
+        Ok(PageResponse::Stream(send)) => {
             let timeout = call.service.limits().request_time_max;
             let stream = outgoing::start("transfer of pages", None, timeout, move |output| {
-                io::copy(&mut File::open(file.path())?, output).map(|_| HeaderMap::new())
+                send(output).map(|()| HeaderMap::new())
             });
             Reply { streamed: Some(StreamedBody::new(stream)), ..binary(Vec::new()) }
         }

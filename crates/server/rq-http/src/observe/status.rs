@@ -377,6 +377,7 @@ fn store(service: &Service, status: &Status) -> shown::Store {
     }
     let details: Vec<_> = status.impairments.iter().map(impairment::details).collect();
     other.insert(rq_health::Impairment::STATUS_KEY.to_owned(), json!(details));
+    other.insert(rq_api::disk::STATUS_KEY.to_owned(), json!(super::disk::status(status)));
     shown::Store {
         open: json!({}),
         node_id: status.node_id.clone(),

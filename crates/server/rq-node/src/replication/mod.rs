@@ -7,6 +7,10 @@ pub(crate) mod stores;
 
 use std::sync::Arc;
 
+use rq_api::disk::ApplyState;
+
+use crate::state_machine::progress::Progress;
+
 /// What this layer offers to the higher ones.
 pub(crate) struct ReplicationLayer {
     pub(crate) consensus: raft::consensus::Consensus,
@@ -19,4 +23,16 @@ pub(crate) struct ReplicationLayer {
     pub(crate) transfers: Arc<snapshot::Transfers>,
     /// Receives a database from another member.
     pub(crate) receiver: snapshot::Receiver,
+}
+
+impl ReplicationLayer {
+    /// Whether this node can apply writes. Other members and the tools rely on this one answer.
+    pub(crate) fn apply_state(&self, progress: &Progress) -> ApplyState {
+        match self.receiver.obstacle(progress.applied().index) {
+            Some(cause) => ApplyState::CannotApply {
+                reason: format!("it needs a snapshot, and cannot store one: {cause}"),
+            },
+            None => progress.apply_state(),
+        }
+    }
 }

@@ -44,8 +44,8 @@ const MEMBER_TIMEOUT: Duration = Duration::from_secs(3);
 /// check, so the next one also waits for [`DAMAGE_CHECK_PAUSE_FACTOR`] times as long as this one took.
 const DAMAGE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const DAMAGE_CHECK_PAUSE_FACTOR: u32 = 10;
-/// A stalled member is reported if its file exceeds the database by at least this much.
-const STALLED_EXCESS_BYTES_MIN: u64 = 1 << 20;
+/// A plan names a member whose file exceeds the database by at least this much.
+const EXCESS_BYTES_MIN: u64 = 1 << 20;
 /// After a step that has truncated this much, the members get [`TRUNCATION_WAIT`] to truncate their
 /// files. Otherwise one checkpoint would free gigabytes, and writes would wait for the file system.
 const LARGE_TRUNCATION_BYTES: u64 = 32 << 20;
@@ -166,11 +166,15 @@ impl Shrinks {
             progress.set_phase(ShrinkPhase::Planned);
             progress.moved_bytes = estimate.moved;
         } else {
-            // A member that could not apply the steps of an earlier job still has its large file.
-            let keeps_large_file = |report: &FileReport| {
-                report.is_stalled && report.file_bytes >= estimate.total + STALLED_EXCESS_BYTES_MIN
-            };
-            progress.stalled = names(&self.file_reports(false).await, keeps_large_file);
+            // The steps of an earlier job may be done, while a member still has its large file.
+            let reports = self.file_reports(false).await;
+            let is_large =
+                |report: &FileReport| report.file_bytes >= estimate.total + EXCESS_BYTES_MIN;
+            progress.stalled = names(&reports, |report| is_large(report) && report.is_stalled);
+            progress.waiting_for = names(&reports, |report| is_large(report) && !report.is_stalled);
+            if !progress.waiting_for.is_empty() {
+                progress.set_phase(ShrinkPhase::Planned);
+            }
         }
         Ok(progress)
     }
@@ -185,7 +189,7 @@ impl Shrinks {
         if let Some((index, time)) = job.lag_mark
             && time.elapsed() >= Duration::from_millis(call.lag_ms_max)
         {
-            // A member with a full disk must not stop the job that returns the others' space.
+            // A member that cannot apply writes must not stop the job that returns the others' space.
             let lags = |report: &FileReport| report.applied_index < index && !report.is_stalled;
             let waiting_for = names(&self.file_reports(false).await, lags);
             if !waiting_for.is_empty() {
@@ -333,9 +337,8 @@ impl Shrinks {
         let engine = Arc::clone(&state.engine);
         let is_truncated =
             truncates && self.blocking(move || Ok(engine.request_truncation())).await == Ok(true);
-        let is_stalled = state.progress.apply_fault().is_some()
-            || state.progress.is_unwritable()
-            || state.progress.stop_reason().is_some();
+        let apply_state = self.transactions.replication.apply_state(&state.progress);
+        let is_stalled = apply_state.obstacle().is_some();
         let file_bytes = state.engine.database_file_bytes();
         FileReport { applied_index, is_truncated, is_stalled, file_bytes }
     }

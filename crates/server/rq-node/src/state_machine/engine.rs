@@ -1,7 +1,7 @@
 //! The parts that work on the database file: the applier, checkpoints, and what they share.
 
 use std::{
-    path::{Path, PathBuf},
+    path::Path,
     sync::{
         Arc, Mutex, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -34,6 +34,10 @@ use crate::{
         history::History,
         parking::Parking,
         progress::Progress,
+        space::{
+            DiskGauge,
+            policy::{RELEASE_BYTES_MIN, WalRelease},
+        },
         spare_tracker::SpareTracker,
     },
 };
@@ -52,8 +56,8 @@ const WAL_FILE_BYTES_KEPT: u64 = 256 << 20;
 
 /// How often the node checks whether a checkpoint would return space to the file system.
 const RECLAIM_INTERVAL: Duration = Duration::from_secs(1);
-/// The database file must be able to shrink by this many bytes to be worth a checkpoint.
-const RECLAIM_BYTES_MIN: u64 = 256 << 10;
+/// If cancelling reads has not released the WAL, the node waits this long before it cancels more.
+const CANCELLING_INTERVAL: Duration = Duration::from_secs(30);
 /// The minimum interval between two warnings of failed checkpoints.
 const CHECKPOINT_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -68,7 +72,7 @@ pub(crate) struct Engine {
     /// The interactive transactions that were applied recently.
     pub(crate) commits: Arc<Commits>,
     pub(crate) parking: Arc<Parking>,
-    history: Arc<History>,
+    gauge: Arc<DiskGauge>,
     pub(crate) readers: Readers,
     pub(crate) wal: WalSize,
     pub(crate) spare_tracker: SpareTracker,
@@ -90,13 +94,15 @@ pub(crate) struct Engine {
     is_pinned: AtomicBool,
     /// When reclaimable space was last checked for, and the size of the WAL at the last check that found none.
     reclaim_check: Mutex<(tokio::time::Instant, u64)>,
+    /// Whether the last attempt to empty the WAL for lack of space has failed.
+    has_kept_wal: AtomicBool,
+    /// When reads were last cancelled for lack of space.
+    cancelled_at: Mutex<Option<tokio::time::Instant>>,
     /// The size of the database at the last check for reclaimable space.
     checked_size: AtomicU64,
     /// Whether a shrink waits for the database file to be truncated.
     is_truncation_requested: AtomicBool,
     metrics: Arc<Metrics>,
-    environment: Environment,
-    directory: PathBuf,
 }
 
 impl Engine {
@@ -112,7 +118,7 @@ impl Engine {
         let Database { writer, checkpointer, readers, replacer, opened } = database;
         let execution = environment.execution;
         let wal = checkpointer.wal_size();
-        progress.set_database_bytes(writer.database_bytes());
+        progress.gauge.set_database_bytes(writer.database_bytes());
         let durability = Arc::new(Durability::new(checkpointer, Arc::clone(progress), execution));
         let incoming = directory.join(incoming_loads::DIRECTORY);
         let incoming_loads = IncomingLoads::open(Arc::clone(&environment.files), &incoming)
@@ -146,13 +152,15 @@ impl Engine {
             incoming_loads,
             commits,
             parking,
-            history: Arc::clone(history),
+            gauge: Arc::clone(&progress.gauge),
             checks: AtomicU64::new(0),
             last_bytes: AtomicU64::new(0),
             idle_checks: AtomicU64::new(0),
             is_truncating_wal: AtomicBool::new(false),
             is_pinned: AtomicBool::new(false),
             reclaim_check: Mutex::new((tokio::time::Instant::now(), 0)),
+            has_kept_wal: AtomicBool::new(false),
+            cancelled_at: Mutex::default(),
             checked_size: AtomicU64::new(0),
             is_truncation_requested: AtomicBool::new(false),
             applier: Arc::new(applier),
@@ -160,8 +168,6 @@ impl Engine {
             durability,
             readers,
             metrics: Arc::clone(metrics),
-            environment: environment.clone(),
-            directory: directory.to_owned(),
         }))
     }
 
@@ -202,7 +208,7 @@ impl Engine {
 
     /// Derives the page budget of writes from the free disk space, for rules before 10.
     pub(crate) fn disk_limit(&self) -> DiskLimit {
-        DiskLimit { wal: self.wal.clone(), history_bytes: Arc::clone(&self.history.used_bytes) }
+        DiskLimit { wal: self.wal.clone() }
     }
 
     /// Frees the memory of reader connections that nobody has used for a while.
@@ -210,24 +216,9 @@ impl Engine {
         self.readers.close_idle();
     }
 
-    pub(crate) fn free_bytes(&self) -> Option<u64> {
-        self.environment.files.free_space(&self.directory).ok()
-    }
-
-    /// Measures the free space and the capacity of the disk, and records both.
-    pub(crate) fn measure_disk(&self, progress: &Progress) {
-        let file_bytes = || self.wal.database_file_bytes() + self.wal.file_bytes();
-        let before = file_bytes();
-        let Some(free) = self.free_bytes() else { return };
-        // If a file changes its size meanwhile, the difference must not count twice.
-        progress.set_capacity(free.saturating_add(before.min(file_bytes())));
-        progress.set_free_bytes(free);
-    }
-
-    /// The free space after the history has given up what is missing to `needed` bytes.
-    pub(crate) fn free_bytes_for(&self, needed: u64) -> Option<u64> {
-        self.history.release_space(needed);
-        self.free_bytes()
+    /// Whether something has kept the node from emptying its WAL for lack of space.
+    pub(crate) fn has_kept_wal(&self) -> bool {
+        self.has_kept_wal.load(Ordering::Relaxed)
     }
 
     /// Another process that has the database open.
@@ -277,19 +268,59 @@ impl Engine {
 
     /// Runs a checkpoint if that returns space to the file system. After VACUUM the database file shrinks only at a
     /// checkpoint, and the WAL may be too small for a regular one. On a nearly full disk the WAL is truncated too.
-    pub(crate) fn reclaim_space(&self, cap: u64, is_short_of_space: bool) {
+    pub(crate) fn reclaim_space(&self, cap: u64) {
         let (checked_at, checked_bytes) = *lock(&self.reclaim_check);
         if checked_at.elapsed() < RECLAIM_INTERVAL {
             return;
         }
         let (bytes, file_bytes) = (self.wal_bytes(), self.wal_file_bytes());
-        let is_due = (is_short_of_space && file_bytes >= RECLAIM_BYTES_MIN)
-            || (bytes != 0 && bytes != checked_bytes && self.has_shrunk());
+        let needs_space = self.gauge.last().wal_release(file_bytes) != WalRelease::Keep;
+        let is_due = needs_space || (bytes != 0 && bytes != checked_bytes && self.has_shrunk());
         *lock(&self.reclaim_check) = (tokio::time::Instant::now(), if is_due { 0 } else { bytes });
         if is_due {
             // Truncating a large WAL delays writes; regular checkpoints do that gradually.
-            let truncates = is_short_of_space || file_bytes <= WAL_FILE_KEPT;
+            let truncates = needs_space || file_bytes <= WAL_FILE_KEPT;
             self.run_checkpoint(cap, if truncates { 0 } else { u64::MAX });
+        }
+        if !needs_space {
+            self.has_kept_wal.store(false, Ordering::Relaxed);
+            self.gauge.set_wal_held(false);
+            return;
+        }
+
+        // The first attempt may only have met a short read, so reads are cancelled after the second.
+        let is_kept = self.wal_file_bytes() >= file_bytes;
+        let was_kept = self.has_kept_wal.swap(is_kept, Ordering::Relaxed);
+        let release = self.gauge.measure().wal_release(file_bytes);
+        if is_kept && was_kept && release == WalRelease::CancelReads {
+            self.cancel_reads_for_space();
+        }
+    }
+
+    /// Empties the WAL at the cost of the reads that use it. If another process keeps the WAL, its
+    /// space no longer counts as free.
+    fn cancel_reads_for_space(&self) {
+        let is_recent = |time: tokio::time::Instant| time.elapsed() < CANCELLING_INTERVAL;
+        if self.gauge.last().is_wal_held && lock(&self.cancelled_at).is_some_and(is_recent) {
+            return;
+        }
+        let Some(emptied) = self.applier.with_writer(|writer| writer.empty_wal(true)) else {
+            return;
+        };
+        *lock(&self.cancelled_at) = Some(tokio::time::Instant::now());
+        self.gauge.set_wal_held(!matches!(emptied, Ok(true)));
+        self.gauge.measure();
+        match emptied {
+            Ok(true) => {
+                self.has_kept_wal.store(false, Ordering::Relaxed);
+                self.metrics.reads_cancelled.add(1);
+                tracing::warn!(
+                    component = "db-checkpoint",
+                    "long reads were cancelled: their WAL kept the node below -limit-free-space"
+                );
+            }
+            Ok(false) => {}
+            Err(error) => self.durability.record_failure(&error),
         }
     }
 
@@ -299,7 +330,7 @@ impl Engine {
         let file = self.database_file_bytes();
         self.readers.size().is_ok_and(|size| {
             let before = self.checked_size.swap(size.total, Ordering::Relaxed);
-            file.max(before) >= size.total + RECLAIM_BYTES_MIN
+            file.max(before) >= size.total + RELEASE_BYTES_MIN
         })
     }
 

@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use rq_api::disk::ApplyState;
 use rq_sqlite::{EntryId, Reach};
 use rq_sync::lock;
 #[cfg(not(test))]
@@ -23,7 +24,9 @@ use crate::testing::simulator::watch;
 use crate::{
     Error, Impairment,
     base::{disk_state::DiskState, read_demand::ReadDemand},
-    state_machine::{current_entry::CurrentEntry, damage::DamageRecord, parking::fence::Fence},
+    state_machine::{
+        current_entry::CurrentEntry, damage::DamageRecord, parking::fence::Fence, space::DiskGauge,
+    },
 };
 
 /// Commits reported within this interval are treated as simultaneous.
@@ -42,12 +45,7 @@ pub(crate) struct Progress {
     last_change: AtomicU64,
     /// The last entry known to be durable in the database file.
     durable: Mutex<Option<EntryId>>,
-    free_bytes: AtomicU64,
-    /// The free space, plus what the files of the database and the WAL take.
-    capacity: AtomicU64,
-    /// The size of the database after the last applied entry.
-    database_bytes: AtomicU64,
-    free_bytes_min: u64,
+    pub(crate) gauge: Arc<DiskGauge>,
     stopping: AtomicBool,
     rejects_reads: AtomicBool,
     pub(crate) demand: ReadDemand,
@@ -148,17 +146,14 @@ pub(crate) struct Stall {
 }
 
 impl Progress {
-    pub(crate) fn new(applied: Option<EntryId>, free_bytes_min: u64) -> Self {
+    pub(crate) fn new(applied: Option<EntryId>, gauge: Arc<DiskGauge>) -> Self {
         Self {
             applied: watch::Sender::new(applied.unwrap_or_default()),
             applied_at_ms: AtomicI64::new(0),
             visible: Reach::default(),
             last_change: AtomicU64::new(applied.unwrap_or_default().index),
             durable: Mutex::default(),
-            free_bytes: AtomicU64::new(u64::MAX),
-            capacity: AtomicU64::new(u64::MAX),
-            database_bytes: AtomicU64::new(0),
-            free_bytes_min,
+            gauge,
             stopping: AtomicBool::new(false),
             rejects_reads: AtomicBool::new(false),
             demand: ReadDemand::default(),
@@ -299,32 +294,6 @@ impl Progress {
         if durable.is_none_or(|before| before.index < id.index) {
             *durable = Some(id);
         }
-    }
-
-    pub(crate) fn free_bytes(&self) -> Option<u64> {
-        Some(self.free_bytes.load(Ordering::Relaxed)).filter(|free| *free != u64::MAX)
-    }
-
-    pub(crate) fn set_free_bytes(&self, free: u64) {
-        self.free_bytes.store(free, Ordering::Relaxed);
-    }
-
-    /// How many bytes the database and the WAL may take together, if that is known.
-    pub(crate) fn capacity(&self) -> Option<u64> {
-        Some(self.capacity.load(Ordering::Relaxed)).filter(|bytes| *bytes != u64::MAX)
-    }
-
-    pub(super) fn set_capacity(&self, bytes: u64) {
-        self.capacity.store(bytes, Ordering::Relaxed);
-    }
-
-    /// The size of the database with its free pages, including what is still in the WAL.
-    pub(crate) fn database_bytes(&self) -> u64 {
-        self.database_bytes.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set_database_bytes(&self, bytes: u64) {
-        self.database_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Records that an entry is being applied. Another attempt at the same entry keeps its start time.
@@ -548,7 +517,7 @@ impl Progress {
     /// Stopping, stopped, or too little free space.
     pub(crate) fn admit_write(&self) -> Result<(), Error> {
         self.check_writable()?;
-        if self.is_short_of_space() { Err(self.disk_full()) } else { Ok(()) }
+        if self.gauge.last().is_below_limit() { Err(self.disk_full()) } else { Ok(()) }
     }
 
     /// Like [`Self::admit_write`], but ignores the minimum of free space.
@@ -577,12 +546,25 @@ impl Progress {
 
     /// The error for a write that finds the disk full.
     pub(crate) fn disk_full(&self) -> Error {
-        Error::disk_full(self.free_bytes.load(Ordering::Relaxed), self.free_bytes_min)
+        let disk = self.gauge.last();
+        Error::disk_full(disk.free, disk.limit)
     }
 
-    /// Whether free space is below the floor.
-    pub(crate) fn is_short_of_space(&self) -> bool {
-        self.free_bytes.load(Ordering::Relaxed) < self.free_bytes_min
+    /// Whether this node can apply writes, apart from the snapshots that it may need.
+    pub(crate) fn apply_state(&self) -> ApplyState {
+        let health = lock(&self.health);
+        let reason = if let Some(reason) = health.stopped.as_ref().or(health.excluded.as_ref()) {
+            reason.clone()
+        } else if let Some(Stall { index, reason, .. }) = &health.apply_stalled {
+            format!("entry {index} cannot be applied: {reason}")
+        } else if health.log_waits_for_space {
+            "its log waits for disk space".to_owned()
+        } else if self.gauge.last().is_below_limit() {
+            return ApplyState::BelowLimit;
+        } else {
+            return ApplyState::Applies;
+        };
+        ApplyState::CannotApply { reason }
     }
 
     /// Whether the log waits for space, or a local fault keeps entries from being applied.
@@ -608,9 +590,9 @@ impl Progress {
     /// All current impairments except an oversized log.
     pub(crate) fn impairments(&self) -> Vec<Impairment> {
         let mut impairments = Vec::new();
-        let free = self.free_bytes.load(Ordering::Relaxed);
-        if free < self.free_bytes_min {
-            impairments.push(Impairment::DiskFull { free, floor: self.free_bytes_min });
+        let disk = self.gauge.last();
+        if disk.is_below_limit() {
+            impairments.push(Impairment::DiskFull { free: disk.free, floor: disk.limit });
         }
         let health = lock(&self.health);
         if health.log_waits_for_space {

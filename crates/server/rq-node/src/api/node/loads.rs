@@ -1,10 +1,11 @@
 //! Entry points for replacing the database (`load`).
 
-use std::{num::NonZeroU64, path::Path, sync::atomic::Ordering};
+use std::{io, num::NonZeroU64, path::Path, sync::atomic::Ordering};
 
 use crate::{
     Error, LoadProgress, Node, Replacement, ReplacementError, ScratchFile, ScriptRun,
     SpaceShortage, StagedLoad, WriteHold, replication::rpc::forward::Route,
+    state_machine::space::policy::Claim,
 };
 
 impl Node {
@@ -18,14 +19,18 @@ impl Node {
     /// # Errors
     /// The file does not fit.
     pub fn admit_temporary_file(&self, bytes: u64) -> Result<(), SpaceShortage> {
-        self.inner().state.space.admit(bytes)
+        self.inner().state.space.admit(Claim::TemporaryFile, bytes)
     }
 
-    /// Whether the disk has space for this many more bytes, in addition to the minimum of free space.
-    pub fn has_space_for(&self, bytes: u64) -> bool {
-        let inner = self.inner();
-        let needed = bytes.saturating_add(inner.base.options.limits.free_bytes_min);
-        inner.state.engine.free_bytes_for(needed).is_none_or(|free| free >= needed)
+    /// Whether the disk has space for a file of this size that waits for the archive.
+    pub fn admits_archive_file(&self, bytes: u64) -> bool {
+        self.inner().state.space.admit(Claim::ArchiveFile, bytes).is_ok()
+    }
+
+    /// Begins to watch an upload to a directory, which may be on the node's own disk. Call the result
+    /// before each part, with the directory, the bytes written so far, and the size of the part.
+    pub fn guard_upload(&self) -> impl Fn(&Path, u64, u64) -> io::Result<()> + use<> {
+        self.inner().state.space.gauge.guard_upload()
     }
 
     /// Replaces the database on all nodes, or nothing. Returns the index of the entry that did it.

@@ -57,8 +57,13 @@ use crate::{
         stores::Stores,
     },
     state_machine::{
-        StateLayer, backup::DatabaseCopier, damage::DamageRecord, engine::Engine, parking::Parking,
-        progress::Progress, space::DiskSpace,
+        StateLayer,
+        backup::DatabaseCopier,
+        damage::DamageRecord,
+        engine::Engine,
+        parking::Parking,
+        progress::Progress,
+        space::{DiskGauge, DiskSpace},
     },
 };
 
@@ -85,7 +90,7 @@ impl Node {
         let receiver = receiver.clone();
         let inner = layers.wire(repair);
         // Measure free space now, so that the first write is already checked against it.
-        inner.state.engine.measure_disk(&inner.state.progress);
+        inner.state.space.gauge.measure();
         *lock(&inner.maintenance_threads) = periodic::start(&inner.control.maintainer)
             .map_err(|error| OpenError::Thread(error.to_string()))?;
         tokio::spawn(leader_watch::observe(Arc::downgrade(&inner.control.membership)));
@@ -166,8 +171,8 @@ impl LowerLayers {
         let stores = Stores::open(options, environment)?;
         check_compatibility(options, &stores)?;
         let parking = parking(environment, &stores)?;
-        let progress = progress(options, environment, &stores, &parking);
-        let Stores { cluster, paths, log, database, metrics, changes, history } = stores;
+        let progress = progress(environment, &stores, &parking);
+        let Stores { cluster, paths, log, database, metrics, changes, history, gauge } = stores;
         let StoredState { applied, membership, .. } = database.opened.state.clone();
         let stored = raft::membership::stored(membership.as_ref()).map_err(OpenError::Log)?;
         let root = &options.directory;
@@ -213,9 +218,9 @@ impl LowerLayers {
         let consensus =
             Consensus::start(connector, Arc::clone(&progress), &options.timing, store, machine)
                 .await?;
-        let space = Arc::new(DiskSpace::new(&engine, &paths.scratch, options));
+        let space = Arc::new(DiskSpace::new(&gauge, &history, &engine.wal, root, &paths.scratch));
         let copier = DatabaseCopier::new(&engine, &space, environment, &paths, &options.limits);
-        let (receiver, repair) = receiver(environment, paths, &consensus, &cluster, &engine);
+        let (receiver, repair) = receiver(environment, paths, &consensus, &cluster, &engine, gauge);
         let base = Arc::new(BaseLayer {
             options: Arc::clone(options),
             environment: environment.clone(),
@@ -272,14 +277,9 @@ fn parking(environment: &Environment, stores: &Stores) -> Result<Arc<Parking>, O
 }
 
 /// Creates the shared state, with the report of damage that an earlier process has left.
-fn progress(
-    options: &Options,
-    environment: &Environment,
-    stores: &Stores,
-    parking: &Parking,
-) -> Arc<Progress> {
+fn progress(environment: &Environment, stores: &Stores, parking: &Parking) -> Arc<Progress> {
     let applied = stores.database.opened.state.applied;
-    let mut progress = Progress::new(applied, options.limits.free_bytes_min);
+    let mut progress = Progress::new(applied, Arc::clone(&stores.gauge));
     if environment.execution == Execution::Threads {
         progress.damage = DamageRecord::open(&environment.files, &stores.paths.raft);
     }
@@ -311,13 +311,14 @@ fn receiver(
     consensus: &Consensus,
     cluster: &Arc<LocalIdentity>,
     engine: &Engine,
+    gauge: Arc<DiskGauge>,
 ) -> (Receiver, RepairInbox) {
     let snapshots = consensus.installer(Arc::clone(cluster), Arc::clone(&engine.parking));
     let repair = RepairInbox::default();
     let install = Box::new(Installers { snapshots, repair: Arc::clone(&repair) });
     let files = Arc::clone(&environment.files);
     let replacer = engine.applier.replacer().clone();
-    (Receiver::new(files, paths.scratch, replacer, environment.execution, install), repair)
+    (Receiver::new(files, gauge, paths.scratch, replacer, environment.execution, install), repair)
 }
 
 /// Configures the sending of snapshots.

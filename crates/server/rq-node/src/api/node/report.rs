@@ -25,6 +25,9 @@ const STATISTICS_STEPS: u64 = 20_000;
 /// A write is listed as running after this time.
 const LONG_WRITE: Duration = Duration::from_secs(1);
 
+/// How long the leader may take to say whether it has finished a write.
+const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// Page statistics of the database file.
 struct PageStatistics {
     page_size: u64,
@@ -41,10 +44,20 @@ const SETTINGS: [&str; 5] =
     ["synchronous", "journal_mode", "foreign_keys", "wal_autocheckpoint", "busy_timeout"];
 
 impl Node {
-    /// The write that this node has been applying for a second or more.
-    pub fn running_write(&self) -> Option<RunningWrite> {
+    /// The write that this node has been applying for a second or more, unless the leader has finished it.
+    pub async fn running_write(&self) -> Option<RunningWrite> {
         let inner = self.inner();
         let (entry, time) = inner.state.progress.entry_running_for(LONG_WRITE)?;
+        // An entry that this node only replays keeps no other write waiting, and cannot be cancelled.
+        if let Some(leader) = inner.replication.consensus.leader()
+            && leader.id != inner.base.identity.name
+            && let Ok(report) =
+                inner.replication.client.metadata(&leader.raft_addr, LEADER_TIMEOUT).await
+            && report.leads
+            && report.applied_index >= entry.index
+        {
+            return None;
+        }
         let (user, address) =
             inner.slow_client().map(|client| (client.user, client.address)).unwrap_or_default();
         let client = address.map(|address| address.to_string());
@@ -71,7 +84,9 @@ impl Node {
             raft: inner.raft_status(&view),
             database: inner.database_status(),
             directory: inner.base.options.directory.clone(),
-            free_bytes: inner.state.progress.free_bytes(),
+            free_bytes: inner.state.space.gauge.free_bytes(),
+            apply_state: inner.replication.apply_state(&inner.state.progress),
+            disk_users: inner.state.disk_users(inner.replication.log.state().bytes_on_disk),
             temporary_bytes: inner.state.space.temporary_bytes(),
             lagging_voters: inner.control.membership.lagging_voters(),
             snapshot_error: inner.replication.receiver.recent_failure(),
@@ -305,6 +320,7 @@ impl Inner {
         let may_lead = may_lead && space.is_none_or(Hosting::has_space_to_lead);
         let (membership_index, member_ids) = self.replication.consensus.committed_members();
         let refusals = if view.leads { self.refusals() } else { [].into() };
+        self.state.space.gauge.measure();
         Metadata {
             membership_index,
             member_ids,
@@ -321,10 +337,10 @@ impl Inner {
             disk: disk.number(),
             settings: Some(self.base.write_limits.settings().into()),
             process: (!has_stopped).then_some(self.control.membership.process),
-            free_bytes: self.serving.writes.space.measure(),
-            // Read after the measurement.
+            free_bytes: self.state.space.gauge.free_bytes(),
             disk_report: self.serving.writes.space.own_report(),
             is_damaged: self.state.progress.damage.is_reported(),
+            cannot_apply: self.replication.apply_state(&self.state.progress).obstacle().is_some(),
             memory_bytes: Some(self.base.options.limits.memory_bytes),
             space,
             bootstraps: self.control.membership.candidates.is_candidate(),

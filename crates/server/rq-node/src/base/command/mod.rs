@@ -29,13 +29,7 @@ pub(crate) mod step;
 pub(crate) mod tag;
 pub(crate) mod transaction;
 
-use std::{
-    fmt,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-};
+use std::{fmt, sync::Arc};
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -203,8 +197,6 @@ pub(crate) struct DiskAllowance {
 pub(crate) struct DiskLimit {
     /// The WAL, whose frame size gives the disk space that a page takes.
     pub(crate) wal: WalSize,
-    /// The size of the history, which gives its space up for writes.
-    pub(crate) history_bytes: Arc<AtomicU64>,
 }
 
 impl DiskLimit {
@@ -212,8 +204,6 @@ impl DiskLimit {
     /// space is freed. The limit is stored in the entry, so all nodes refuse the same statement.
     fn limit(&self, pages: u64, free: Option<u64>) -> u64 {
         let Some(free) = free else { return pages };
-        // At least half of this sum is free already, and the pages take no more.
-        let free = free.saturating_add(self.history_bytes.load(Ordering::Relaxed).min(free));
         let affordable = affordable_pages(free, self.wal.frame_bytes());
         if pages == 0 { affordable } else { pages.min(affordable) }
     }

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
+use rq_api::disk::{ApplyState, DiskUser};
+
 /// A member of the cluster, as the membership entry names it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
@@ -194,6 +196,10 @@ pub struct Status {
     pub directory: PathBuf,
     /// Free bytes on the data directory's file system, as of the last check.
     pub free_bytes: Option<u64>,
+    /// Whether the node can apply writes.
+    pub apply_state: ApplyState,
+    /// Below the limit of free space, the largest users of the disk.
+    pub disk_users: Vec<DiskUser>,
     /// The disk space that backups, loads and snapshots in progress take.
     pub temporary_bytes: u64,
     /// On the leader: the voters that do not catch up, by node ID, each with a log index that is overdue there.

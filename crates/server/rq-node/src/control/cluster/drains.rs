@@ -222,11 +222,17 @@ impl Membership {
                 && consensus.may_lead(member.peer.sqlite_version())
         });
         let reports = join_all(voters.iter().map(|voter| self.report_of(voter))).await;
-        let healthy = reports
-            .into_iter()
-            .flatten()
-            .filter(|report| report.disk_state() == DiskState::Healthy);
-        Some(healthy.max_by_key(|report| (report.leader_priority, report.applied_index))?.name)
+        // A voter below its limit refuses writes, but a majority without this node would do so anyway.
+        let able =
+            reports.into_iter().flatten().filter(|report| report.disk_state() != DiskState::Stuck);
+        let rank = |report: &Metadata| {
+            (
+                report.disk_state() == DiskState::Healthy,
+                report.leader_priority,
+                report.applied_index,
+            )
+        };
+        Some(able.max_by_key(rank)?.name)
     }
 
     /// What a member reports about itself; `None` if it does not respond.

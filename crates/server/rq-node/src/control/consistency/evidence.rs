@@ -2,6 +2,7 @@
 
 use std::{fs, io, path::PathBuf};
 
+use crate::state_machine::space::policy::Claim;
 use rq_storage::Disposable;
 
 use crate::control::consistency::Checks;
@@ -27,7 +28,10 @@ impl Checks {
         let link = link?;
         let path = self.base.options.directory.join(REPLACED);
         drop(Disposable(path.clone()));
-        self.state.space.admit(fs::metadata(&link.0)?.len()).map_err(io::Error::other)?;
+        self.state
+            .space
+            .admit(Claim::TemporaryFile, fs::metadata(&link.0)?.len())
+            .map_err(io::Error::other)?;
         fs::rename(&link.0, &path).map(|()| path)
     }
 }

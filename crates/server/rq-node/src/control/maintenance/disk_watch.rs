@@ -157,7 +157,7 @@ impl Maintainer {
         let state =
             if stuck || self.state.progress.is_unwritable() || self.state.progress.is_outvoted() {
                 DiskState::Stuck
-            } else if self.state.progress.is_short_of_space() {
+            } else if self.state.space.gauge.last().is_below_limit() {
                 DiskState::Short
             } else {
                 DiskState::Healthy
@@ -239,6 +239,7 @@ impl Maintainer {
         let others = self.replication.consensus.members().into_iter().filter(|member| {
             member.voter
                 && Some(member.raft_id) != excluded
+                && (own_state == DiskState::Stuck || member.peer.drain.is_none())
                 && (successors.is_empty() || successors.contains(&member.peer.name))
                 && self.replication.consensus.may_lead(member.peer.sqlite_version())
                 && member.raft_id != self.base.identity.raft_id

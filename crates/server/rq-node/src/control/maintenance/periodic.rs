@@ -34,26 +34,19 @@ use crate::{
     control::maintenance::{Maintainer, schedule::Schedule},
     state_machine::{
         apply::unlogged::UnloggedMarker,
+        cdc::Changes,
         engine::Engine,
+        space::policy::CHECKPOINT_WAL_BYTES,
         {current_entry::CurrentEntry, progress::Progress},
     },
 };
 
-/// A checkpoint runs when the WAL is larger than this.
-const CHECKPOINT_WAL_BYTES: u64 = 16 * 1024 * 1024;
-/// On a nearly full disk, a checkpoint runs when the WAL is larger than the space beside the
-/// database divided by this, and its file is truncated when that is twice as large.
-const SPACE_PER_WAL_BYTE: u64 = 8;
-/// No checkpoint is due for a WAL smaller than this, however full the disk is.
-const CHECKPOINT_WAL_BYTES_MIN: u64 = 64 * 1024;
 /// How often the size of the WAL is checked.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(20);
 /// How often free space and the state of the log are checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A partly received database is removed if nothing more of it arrives for this long.
 const ABANDONED_AFTER: Duration = Duration::from_secs(600);
-/// The log is purged early when it takes more than the free space divided by this.
-const FREE_SPACE_PER_LOG_BYTE: u64 = 3;
 /// An early purge keeps the entries that a member lacks, if they are at most this many.
 const CLOSE_ENTRIES: u64 = 1024;
 /// How often the task checks for work that is due.
@@ -101,15 +94,10 @@ impl CheckpointTask {
         if let Some(reason) = self.parts.lost_file() {
             return self.progress.set_stopped(reason);
         }
-        let capacity = self.progress.capacity().unwrap_or(u64::MAX);
-        let affordable =
-            capacity.saturating_sub(self.progress.database_bytes()) / SPACE_PER_WAL_BYTE;
-        let due = affordable.clamp(CHECKPOINT_WAL_BYTES_MIN, CHECKPOINT_WAL_BYTES);
+        let due = self.progress.gauge.last().checkpoint_threshold();
         self.parts.checkpoint_if_due(self.limits.wal_bytes_max, due);
         let wal_growth_max = self.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
-        let is_short_of_space = self.progress.is_short_of_space()
-            || (due < CHECKPOINT_WAL_BYTES && self.parts.wal_file_bytes() > 2 * due);
-        self.parts.reclaim_space(wal_growth_max, is_short_of_space);
+        self.parts.reclaim_space(wal_growth_max);
         self.parts.truncate_if_requested(wal_growth_max);
         self.parts.close_idle_readers();
     }
@@ -118,6 +106,7 @@ impl CheckpointTask {
 /// Watches free space and the state of the log.
 struct DiskPoller {
     parts: Arc<Engine>,
+    changes: Arc<Changes>,
     log: Log,
     progress: Arc<Progress>,
 }
@@ -126,17 +115,19 @@ impl DiskPoller {
     fn new(maintainer: &Arc<Maintainer>) -> Self {
         let (parts, progress) =
             (Arc::clone(&maintainer.state.engine), Arc::clone(&maintainer.state.progress));
-        Self { parts, log: maintainer.replication.log.clone(), progress }
+        let changes = Arc::clone(&maintainer.state.changes);
+        Self { parts, changes, log: maintainer.replication.log.clone(), progress }
     }
 
     fn poll_disk(&self) {
         // The next checkpoint must be able to extend the database file, or the WAL stays forever.
         let file_bytes = self.parts.wal.database_file_bytes();
-        let growth = self.progress.database_bytes().saturating_sub(file_bytes);
+        let growth = self.progress.gauge.database_bytes().saturating_sub(file_bytes);
         self.log.leave_free(growth.min(self.parts.wal_file_bytes()));
         self.log.poll();
         self.progress.set_log_waits_for_space(self.log.health() == Health::WaitingForSpace);
-        self.parts.measure_disk(&self.progress);
+        self.changes.release_space();
+        self.progress.gauge.measure();
     }
 }
 
@@ -434,19 +425,14 @@ impl Maintainer {
         if !self.log_crowds_disk() {
             return usual;
         }
-        let free = self.state.progress.free_bytes().unwrap_or(u64::MAX);
-        let affordable = free / FREE_SPACE_PER_LOG_BYTE / 2 / entry_bytes;
+        let affordable = self.state.space.gauge.last().log_allowance() / 2 / entry_bytes;
         usual.min(affordable.max(self.close_members_lag()))
     }
 
-    /// Whether the log takes too much of a nearly full disk, and a purge could remove a segment. The
-    /// reserve of a cluster of directories covers its log.
+    /// Whether the log takes too much of a nearly full disk, and a purge could remove a segment.
     fn log_crowds_disk(&self) -> bool {
         let log = self.replication.log.state();
-        let free = self.state.progress.free_bytes().unwrap_or(u64::MAX);
-        log.segments > 1
-            && log.bytes_on_disk > free / FREE_SPACE_PER_LOG_BYTE
-            && self.state.space.directory_reserve() == 0
+        log.segments > 1 && log.bytes_on_disk > self.state.space.gauge.last().log_allowance()
     }
 
     /// How many applied entries this leader has yet to send to members that follow it closely. Without those entries

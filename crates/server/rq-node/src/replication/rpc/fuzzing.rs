@@ -214,6 +214,7 @@ fn responses() -> Vec<Bytes> {
         commit_index: 5,
         leads: true,
         is_damaged: false,
+        cannot_apply: false,
         last_term: 3,
         last_index: 8,
         disk: crate::base::disk_state::DiskState::Short.number(),

@@ -171,6 +171,9 @@ pub(crate) struct Metadata {
     /// Whether the node reports that its database is damaged.
     #[prost(bool, tag = "51")]
     pub(crate) is_damaged: bool,
+    /// Whether the node is in the state [`CannotApply`](rq_api::disk::ApplyState::CannotApply).
+    #[prost(bool, tag = "52")]
+    pub(crate) cannot_apply: bool,
 }
 
 impl Metadata {

@@ -24,6 +24,7 @@ use std::{
     time::Duration,
 };
 
+use crate::state_machine::space::{DiskGauge, policy::Claim};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rq_sqlite::{Arrival, Replacer, StoredState, checksum_of_page};
@@ -86,6 +87,7 @@ pub(crate) struct ReceiveStatus {
 
 struct Shared {
     files: Arc<dyn Files>,
+    gauge: Arc<DiskGauge>,
     scratch: PathBuf,
     replacer: Replacer,
     execution: Execution,
@@ -98,8 +100,15 @@ struct Shared {
     needed: AtomicU64,
     /// Whether a file could not be removed.
     leftover: AtomicBool,
-    /// The last local failure, and its time.
-    failure: Mutex<Option<(String, Instant)>>,
+    failure: Mutex<Option<LocalFailure>>,
+}
+
+/// The last failure to store a snapshot.
+#[derive(Clone)]
+struct LocalFailure {
+    reason: String,
+    at: Instant,
+    is_disk_full: bool,
 }
 
 /// The current transfer.
@@ -120,6 +129,7 @@ impl Receiver {
     /// Receives into files in `scratch`, on the file system of the database.
     pub(crate) fn new(
         files: Arc<dyn Files>,
+        gauge: Arc<DiskGauge>,
         scratch: PathBuf,
         replacer: Replacer,
         execution: Execution,
@@ -129,6 +139,7 @@ impl Receiver {
         let (needed, leftover) = (AtomicU64::new(0), AtomicBool::new(false));
         let shared = Shared {
             files,
+            gauge,
             scratch,
             replacer,
             execution,
@@ -144,8 +155,17 @@ impl Receiver {
 
     /// Why a snapshot could not be stored, if that happened within the last minute.
     pub(crate) fn recent_failure(&self) -> Option<String> {
-        let (reason, at) = lock(&self.shared.failure).clone()?;
+        let LocalFailure { reason, at, .. } = lock(&self.shared.failure).clone()?;
         (at.elapsed() < Duration::from_secs(60)).then_some(reason)
+    }
+
+    /// Like [`Self::recent_failure`], but only while a node that has applied this index needs the snapshot.
+    pub(crate) fn obstacle(&self, applied: u64) -> Option<String> {
+        if applied < self.shared.needed.load(Ordering::Relaxed) {
+            self.recent_failure()
+        } else {
+            None
+        }
     }
 
     /// Handles one call from a sender.
@@ -253,6 +273,7 @@ impl Shared {
             *place = None;
             self.log_failure(&error)
         })?;
+        lock(&self.failure).take_if(|failure| failure.is_disk_full);
         let Offer { header, term, page_count, index, .. } = offer;
         let transfer_status = ReceiveStatus { index, page_count, ..ReceiveStatus::default() };
         let last_message_at = Instant::now();
@@ -278,8 +299,8 @@ impl Shared {
         let staged = staging.page_count()?;
         let missing = u64::from(offer.page_count.saturating_sub(staged));
         let needed = missing * u64::from(offer.page_size);
-        if self.files.free_space(&self.scratch)? < needed {
-            let reason = format!("{needed} bytes more are needed");
+        if self.gauge.now().admit(Claim::Snapshot, needed).is_err() {
+            let reason = format!("the disk is too full: {needed} bytes more are needed");
             return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
         }
         Ok(staged)
@@ -471,10 +492,11 @@ impl Shared {
     /// Logs a local failure once.
     fn log_failure(&self, error: &io::Error) -> CallRejection {
         tracing::warn!(component = "snapshot", "a snapshot could not be received: {error}");
-        *lock(&self.failure) = Some((error.to_string(), Instant::now()));
-        let full =
+        let is_disk_full =
             matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
-        let refusal = if full { Refusal::NoSpace } else { Refusal::Failed };
+        *lock(&self.failure) =
+            Some(LocalFailure { reason: error.to_string(), at: Instant::now(), is_disk_full });
+        let refusal = if is_disk_full { Refusal::NoSpace } else { Refusal::Failed };
         (refusal, format!("storing the snapshot failed: {error}"))
     }
 

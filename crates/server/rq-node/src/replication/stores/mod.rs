@@ -24,6 +24,7 @@ use crate::{
         observe::metrics::Metrics,
         options::Options,
     },
+    state_machine::space::DiskGauge,
     state_machine::{cdc::Changes, history::History},
 };
 
@@ -41,6 +42,7 @@ pub(crate) struct Stores {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) changes: Arc<Changes>,
     pub(crate) history: Arc<History>,
+    pub(crate) gauge: Arc<DiskGauge>,
 }
 
 impl Stores {
@@ -54,7 +56,13 @@ impl Stores {
         let metrics = Arc::new(Metrics::default());
         let execution = environment.execution;
         let reserve = DiskReserve::within(&paths.raft);
-        let free_bytes = environment.files.free_space(&paths.raft).unwrap_or(u64::MAX);
+        let limit = options.limits.free_bytes_min;
+        let gauge = DiskGauge::new(Arc::clone(&environment.files), &options.directory, limit);
+        let free_bytes = gauge.now().free;
+        #[cfg(target_os = "linux")]
+        if execution == Execution::Threads {
+            rq_sqlite::survive_full_disk(&options.directory);
+        }
         if reserve.release_if_needed(free_bytes) {
             tracing::warn!(component = "store", "the disk is full; starting with reserved space");
         }
@@ -71,7 +79,12 @@ impl Stores {
             check_purged_entries(&path, None, purged)?;
         }
         let changes = options.directory.join("changes");
-        let changes = Changes::new(Arc::clone(&environment.files), changes, options.recording);
+        let changes = Changes::new(
+            Arc::clone(&environment.files),
+            changes,
+            options.recording,
+            Arc::clone(&gauge),
+        );
         let changes = Arc::new(changes);
         let database = open_database(options, environment, &paths, &log, &metrics, &changes)?;
         let applied = database.opened.state.applied.map(|id| id.index);
@@ -84,7 +97,7 @@ impl Stores {
             files,
             &options.directory,
             options.recording,
-            options.limits.free_bytes_min,
+            Arc::clone(&gauge),
         ));
         history.resume(cluster.raft_id, applied.unwrap_or_default());
         history.forget(database.opened.state.forgotten_until_ms);
@@ -94,7 +107,7 @@ impl Stores {
         {
             tracing::warn!(component = "store", "cannot write raft/reserve: {error}");
         }
-        Ok(Self { cluster, paths, log, database, metrics, changes, history })
+        Ok(Self { cluster, paths, log, database, metrics, changes, history, gauge })
     }
 }
 

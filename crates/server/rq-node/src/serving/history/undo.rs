@@ -25,6 +25,7 @@ use crate::{
         read::ROUND_TIMEOUT,
         transaction::{Transactions, held_lock::HeldLock},
     },
+    state_machine::space::policy::Claim,
 };
 
 /// How often an undo is planned while other entries keep making the plan outdated.
@@ -196,7 +197,7 @@ impl Undo<'_> {
 
     /// Returns `None` if another entry came first.
     async fn propose(&self, entry: UndoEntry) -> Result<Option<WriteId>, Error> {
-        let Transactions { writes, state, base, replication, .. } = self.transactions;
+        let Transactions { writes, state, replication, .. } = self.transactions;
         writes.admit()?;
         // A change of the membership after this check makes the entry miss its base.
         if replication.consensus.rules() < (if entry.has_steps() { RULES_8 } else { UNDO }) {
@@ -205,11 +206,9 @@ impl Undo<'_> {
                 "a member runs a version without this undo".to_owned(),
             ));
         }
-        let (bytes, limits) = (entry.encoded_len(), &base.options.limits);
-        // The rows go into the log, the WAL and the database file.
-        let floor = limits.free_bytes_min.saturating_add(3 * bytes as u64);
-        if let Some(free) = state.engine.free_bytes_for(floor).filter(|free| *free < floor) {
-            return Err(Error::disk_full(free, floor));
+        let bytes = entry.encoded_len();
+        if let Err(shortage) = state.space.admit(Claim::Entry, bytes as u64) {
+            return Err(Error::disk_full(shortage.free, shortage.required()));
         }
         let expected = entry.base + 1;
         let proposed = writes.batcher.propose_locked(Work::Undo(Box::new(entry)), bytes).await?;

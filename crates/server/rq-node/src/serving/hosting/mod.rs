@@ -80,7 +80,7 @@ impl Hosting {
     /// The space that this node reports to the others; `None` unless it stores directories.
     pub(crate) fn space_report(&self) -> Option<SpaceReport> {
         let space = &self.mounts.state.space;
-        (space.directory_reserve() > 0).then(|| space.measure())
+        space.stores_directories().then(|| space.report())
     }
 
     /// Whether a node with this report would keep the leadership for a while.

@@ -65,6 +65,7 @@ use crate::{
         read::Reads,
         write::{Writes, holds},
     },
+    state_machine::space::policy::bytes_for_load,
     state_machine::{StateLayer, backup::ScratchFile},
 };
 
@@ -420,8 +421,7 @@ impl Loads {
             let reserve = metadata
                 .space
                 .map_or(self.base.options.limits.free_bytes_min, |space| space.reserve);
-            // The chunks may be stored twice: in the log, and in the file beside the database.
-            let needed = length.saturating_mul(2).saturating_add(reserve);
+            let needed = bytes_for_load(length).saturating_add(reserve);
             if let Some(free) = metadata.free_bytes.filter(|free| *free < needed) {
                 let (free, needed) = (free >> 20, (needed >> 20) + 1);
                 return Err(ReplacementError::NoRoom { node, free, needed });

@@ -65,8 +65,6 @@ pub(super) struct WriterContext {
     rules: u32,
     /// A transaction that has been revalidated for this long in total is aborted instead of revalidated again.
     revalidation_max: Duration,
-    /// The free space of the disk when it was last polled.
-    polled_free_bytes: Option<u64>,
     space: Arc<ClusterSpace>,
     writer_use: Arc<WriterUse>,
     stamper: Arc<Stamper>,
@@ -315,7 +313,6 @@ impl Transactions {
             cancel: interrupter.0.clone(),
             rules: self.replication.consensus.rules(),
             revalidation_max: self.base.options.transactions.lock_hold,
-            polled_free_bytes: self.state.progress.free_bytes(),
             space: Arc::clone(&self.writes.space),
             writer_use: Arc::clone(&self.writer_use),
             stamper: Arc::clone(&self.stamper),
@@ -456,8 +453,7 @@ pub(super) fn advance(
         let revalidates = call.valid_at.is_some_and(|index| index != writer.base());
         metrics.transactions.revalidations.add(revalidates.into());
         // The commit of a concurrent transaction is validated again, with the current free space.
-        let free_bytes = context.polled_free_bytes.filter(|_| call.concurrent.is_some());
-        let disk = context.space.allowance(*rules, free_bytes);
+        let disk = context.space.allowance(*rules, call.concurrent.is_some());
         let settings = stamper.settings(&disk);
         writer.limit_trials(disk.space);
         let start = Instant::now();

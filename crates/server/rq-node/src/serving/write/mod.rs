@@ -179,10 +179,6 @@ impl Writes {
     /// admitted unless it is [`SpaceUse::Grows`].
     pub(crate) fn admit_as(&self, classify: impl FnOnce() -> SpaceUse) -> Result<(), Error> {
         self.base.options.check_own_database()?;
-        if self.state.progress.is_short_of_space() && self.state.history.used_bytes() > 0 {
-            self.state.history.enforce_limit();
-            self.state.engine.measure_disk(&self.state.progress);
-        }
         self.state.progress.check_writable()?;
         if !self.replication.consensus.leads() || !self.may_lead() {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
@@ -230,7 +226,7 @@ impl Writes {
     }
 
     /// Proposes a maintenance command. A VACUUM is refused if a member reports damage, or if a
-    /// voter has no space for it.
+    /// member has no space for it.
     pub(crate) async fn maintain(
         &self,
         maintenance: Maintenance,

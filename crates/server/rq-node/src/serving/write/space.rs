@@ -13,13 +13,13 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use rq_api::error::Code;
+use rq_api::{disk::is_worth_shrinking, error::Code};
 use rq_sql::{
     Statement,
     access::{Access, access, frees_space},
     split::statements,
 };
-use rq_sqlite::{EntryTransaction, RULES_10, SpaceLimit, Transcript};
+use rq_sqlite::{DatabaseSize, EntryTransaction, RULES_10, SpaceLimit, Transcript};
 
 use crate::{
     Error, Impairment,
@@ -29,17 +29,15 @@ use crate::{
         voter_disks::DiskReport,
     },
     replication::ReplicationLayer,
-    state_machine::StateLayer,
+    state_machine::{
+        StateLayer,
+        space::policy::{DELETION_BYTES_MIN, GROWTH_BYTES_MIN, bytes_for_vacuum},
+    },
 };
 
-/// With less free space than this, the cluster is below the limit whatever the flag says, so that
-/// there is always space for a `DELETE`.
-const GROWTH_BYTES_MIN: u64 = 2 << 20;
-/// With less free space than this, not even the smallest budget fits.
-const DELETION_BYTES_MIN: u64 = 512 << 10;
 /// Entries up to this size may hold the requests of several clients, and fit into a log segment.
 const SMALL_ENTRY_BYTES: u64 = 1 << 20;
-/// How long a voter may take to report its space before a VACUUM.
+/// How long a member may take to report its space before a VACUUM.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What work does to the disk space. This decides whether the work is admitted below the limit.
@@ -99,20 +97,13 @@ pub(crate) struct ClusterSpace {
 impl ClusterSpace {
     /// What this node tells the others about its disk.
     pub(crate) fn own_report(&self) -> Option<DiskReport> {
-        let capacity = self.state.progress.capacity()?;
-        Some(DiskReport {
-            capacity: capacity.saturating_add(self.state.history.used_bytes()),
-            free_bytes_min: self.base.options.limits.free_bytes_min,
-        })
-    }
-
-    fn stores_directories(&self) -> bool {
-        self.state.space.directory_reserve() > 0
+        let gauge = &self.state.space.gauge;
+        Some(DiskReport { capacity: gauge.capacity()?, free_bytes_min: gauge.last().limit })
     }
 
     /// The limit for an entry under these rules, as of the last measurement of the disks.
     pub(crate) fn limit(&self, rules: u32) -> Option<SpaceLimit> {
-        if rules < RULES_10 || self.stores_directories() {
+        if rules < RULES_10 || self.state.space.stores_directories() {
             return None;
         }
         let own = self.own_report().map_or(u64::MAX, |report| report.capacity);
@@ -122,23 +113,14 @@ impl ClusterSpace {
         })
     }
 
-    /// Updates this node's free space, which fast writers could use up between two periodic checks.
-    pub(crate) fn measure(&self) -> Option<u64> {
-        let StateLayer { engine, progress, .. } = &*self.state;
-        let free = engine.free_bytes()?;
-        // The capacity takes more system calls, so it is measured only after a notable change.
-        if progress.free_bytes().is_some_and(|before| before.abs_diff(free) < free / 256) {
-            progress.set_free_bytes(free);
-        } else {
-            engine.measure_disk(progress);
-        }
-        Some(free)
-    }
-
-    /// What a dry run may use of the disk. This node is measured again unless `free_bytes` is known.
-    pub(crate) fn allowance(&self, rules: u32, free_bytes: Option<u64>) -> DiskAllowance {
-        let free_bytes = free_bytes.or_else(|| self.measure());
-        DiskAllowance { free_bytes, space: self.limit(rules) }
+    /// What a dry run may use of the disk. Fast writers could use up the free space between two
+    /// periodic checks, so this node is measured again unless `may_be_stale` is set.
+    pub(crate) fn allowance(&self, rules: u32, may_be_stale: bool) -> DiskAllowance {
+        let gauge = &self.state.space.gauge;
+        let disk = if may_be_stale { gauge.last() } else { gauge.now() };
+        // At least half of this sum is free already, and an entry without a budget takes no more.
+        let usable = disk.free.saturating_add(disk.history.min(disk.free));
+        DiskAllowance { free_bytes: gauge.free_bytes().and(Some(usable)), space: self.limit(rules) }
     }
 
     /// What the entry of this work may use of the disk. The entry takes about `bytes` in the log.
@@ -151,10 +133,10 @@ impl ClusterSpace {
         bytes: u64,
         rules: u32,
     ) -> Result<DiskAllowance, Error> {
-        let mut allowance = self.allowance(rules, None);
+        let mut allowance = self.allowance(rules, false);
         allowance.space.take_if(|_| !work.runs_sql());
         if let Some(limit) = &mut allowance.space {
-            let exceeded = limit.exceeded(self.state.progress.database_bytes());
+            let exceeded = limit.exceeded(self.state.progress.gauge.database_bytes());
             if bytes > SMALL_ENTRY_BYTES.max(exceeded.free / 2) {
                 return Err(Error::Request(Code::BudgetExceeded, exceeded.to_string()));
             }
@@ -172,7 +154,7 @@ impl ClusterSpace {
         let Some(limit) = self.limit(self.replication.consensus.rules()) else { return Ok(()) };
         // The pages go into the log as well.
         let limit = SpaceLimit { capacity: limit.capacity.saturating_sub(bytes), ..limit };
-        let exceeded = limit.exceeded(self.state.progress.database_bytes());
+        let exceeded = limit.exceeded(self.state.progress.gauge.database_bytes());
         if bytes > exceeded.budget { Err(exceeded.to_string()) } else { Ok(()) }
     }
 
@@ -181,17 +163,20 @@ impl ClusterSpace {
     /// # Errors
     /// [`Error::DiskFull`].
     pub(super) fn admit(&self, classify: impl FnOnce() -> SpaceUse) -> Result<(), Error> {
-        let progress = &self.state.progress;
-        let shortage = if progress.is_short_of_space() {
-            let floor = self.base.options.limits.free_bytes_min;
-            Some(Shortage { node: None, free: progress.free_bytes().unwrap_or(0), floor })
+        let disk = self.state.space.gauge.last();
+        let shortage = if disk.is_below_limit() {
+            Some(Shortage { node: None, free: disk.free, floor: disk.limit })
         } else {
             self.shortage_for_growth()
         };
         let Some(shortage) = shortage else { return Ok(()) };
         if self.replication.consensus.rules() < RULES_10 {
             // Without a budget, a deletion could fill the disks.
-            return if progress.is_short_of_space() { Err(progress.disk_full()) } else { Ok(()) };
+            return if disk.is_below_limit() {
+                Err(self.state.progress.disk_full())
+            } else {
+                Ok(())
+            };
         }
         if classify() == SpaceUse::Grows {
             return Err(shortage.into_error(
@@ -207,7 +192,7 @@ impl ClusterSpace {
     }
 
     fn shortage_for_growth(&self) -> Option<Shortage> {
-        if self.stores_directories() {
+        if self.state.space.stores_directories() {
             return None;
         }
         self.shortage(|report| report.free_bytes_min.max(GROWTH_BYTES_MIN))
@@ -215,7 +200,7 @@ impl ClusterSpace {
 
     /// A node among the leader and the best majority that has less free space than its `floor`.
     fn shortage(&self, floor: impl Fn(DiskReport) -> u64) -> Option<Shortage> {
-        let database_bytes = self.state.progress.database_bytes();
+        let database_bytes = self.state.progress.gauge.database_bytes();
         let free = |report: DiskReport| report.capacity.saturating_sub(database_bytes);
         let is_short = |report| free(report) < floor(report);
         let (node, report) = match self.own_report().filter(|report| is_short(*report)) {
@@ -232,7 +217,7 @@ impl ClusterSpace {
     pub(crate) fn impairment(&self) -> Option<Impairment> {
         let consensus = &self.replication.consensus;
         let Shortage { node, free, floor } = self.shortage_for_growth()?;
-        if self.state.progress.is_short_of_space()
+        if self.state.space.gauge.last().is_below_limit()
             || !consensus.leads()
             || consensus.rules() < RULES_10
         {
@@ -244,33 +229,37 @@ impl ClusterSpace {
         })
     }
 
-    /// Checks that every reachable voter has space for a VACUUM, which writes the pages in use to a
-    /// temporary file and then to the WAL. A VACUUM has no budget and cannot be cancelled, so a
-    /// node that lacks the space would apply nothing more.
+    /// Checks that every reachable member has space for a VACUUM. A VACUUM has no budget and cannot
+    /// be cancelled, so a node that lacks the space would apply nothing more.
     ///
     /// # Errors
     /// [`Error::DiskFull`] with the space that is needed.
     pub(super) async fn check_vacuum(&self) -> Result<(), Error> {
         let Self { base, state, replication } = self;
-        let size = state.engine.readers.size().ok();
-        let needed = size.map_or(0, |size| 2 * size.used);
-        let floor = needed.saturating_add(state.space.directory_reserve());
-        if let Some(free) = state.engine.free_bytes_for(floor).filter(|free| *free < floor) {
-            return Err(vacuum_refusal(&base.identity.name, free, floor));
+        let size = state.engine.readers.size().unwrap_or_default();
+        let needed = bytes_for_vacuum(size.used);
+        let disk = state.space.gauge.measure();
+        let floor = needed.saturating_add(disk.directory_reserve);
+        if disk.available() < floor {
+            return Err(vacuum_refusal(&base.identity.name, disk.available(), floor, size));
         }
+
         let members = replication.consensus.members().into_iter();
-        let others =
-            members.filter(|member| member.voter && member.raft_id != base.identity.raft_id);
+        let others = members.filter(|member| member.raft_id != base.identity.raft_id);
         let checks = others.map(|member| async move {
             let address = base.identity.address(member.raft_id, &member.peer.raft_addr);
             let metadata = replication.client.metadata(&address, CONTACT_TIMEOUT).await.ok()?;
+            // Such a read replica has nothing to lose, and may need a smaller database to catch up.
+            if metadata.cannot_apply && !member.voter {
+                return None;
+            }
             let floor = needed.saturating_add(metadata.space.map_or(0, |space| space.reserve));
             // Older versions free no space for an entry, and report no capacity.
-            let free = match metadata.disk_report.zip(size) {
-                Some((report, size)) => report.capacity.saturating_sub(size.total),
+            let free = match metadata.disk_report {
+                Some(report) => report.capacity.saturating_sub(size.total),
                 None => metadata.free_bytes?,
             };
-            (free < floor).then(|| vacuum_refusal(&member.peer.name, free, floor))
+            (free < floor).then(|| vacuum_refusal(&member.peer.name, free, floor, size))
         });
         join_all(checks).await.into_iter().flatten().next().map_or(Ok(()), Err)
     }
@@ -291,10 +280,15 @@ impl Shortage {
     }
 }
 
-fn vacuum_refusal(node: &str, free: u64, floor: u64) -> Error {
+fn vacuum_refusal(node: &str, free: u64, floor: u64, size: DatabaseSize) -> Error {
+    let remedy = if is_worth_shrinking(size.total - size.used, size.total) {
+        "rqctl shrink returns the free pages, and needs almost no space"
+    } else {
+        "Free space on that node, or enlarge its disk"
+    };
     let message = format!(
-        "disk full: VACUUM needs {floor} bytes free on every voter, and node {node} has {free}; \
-         nothing was changed. rqctl shrink returns the free pages, and needs almost no space"
+        "disk full: VACUUM may need {floor} bytes free on every member, twice the pages in use \
+         however little they hold, and node {node} has {free}; nothing was changed. {remedy}"
     );
     Error::DiskFull { free, floor, message: Some(message) }
 }

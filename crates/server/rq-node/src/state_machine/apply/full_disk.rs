@@ -5,7 +5,7 @@
 
 use rq_sqlite::{Entry, LocalError, LocalKind, Maintenance, Operation, Writer};
 
-use crate::state_machine::{apply::durability::Durability, history::History};
+use crate::state_machine::{apply::durability::Durability, history::History, space::DiskGauge};
 
 /// Reads are cancelled only for this many attempts at an entry. If another process pins the WAL,
 /// cancelling more would not help.
@@ -26,13 +26,15 @@ impl SpaceRecovery {
         fault: &LocalError,
         entry: &Entry<'_>,
         writer: &mut Writer,
-        (history, durability): (&History, &Durability),
+        (history, durability, gauge): (&History, &Durability, &DiskGauge),
     ) -> bool {
         if fault.kind != LocalKind::DiskFull {
             return false;
         }
         self.attempts = self.attempts.saturating_add(1);
-        match writer.empty_wal(self.attempts <= CANCELLING_ATTEMPTS) {
+        let cancels_reads = self.attempts <= CANCELLING_ATTEMPTS;
+        match writer.empty_wal(cancels_reads) {
+            Ok(is_empty) if cancels_reads => gauge.set_wal_held(!is_empty),
             Ok(_) => {}
             Err(error) if error.kind == LocalKind::DiskFull => {}
             Err(error) => {

@@ -249,7 +249,7 @@ impl Worker {
             }
         }
         if let Some(writer) = &self.writer {
-            self.progress.set_database_bytes(writer.database_bytes());
+            self.progress.gauge.set_database_bytes(writer.database_bytes());
         }
         self.progress.set_applied(job.id, now_ms);
         if let Some(respond) = job.respond {
@@ -412,10 +412,10 @@ impl Worker {
             None
         });
         let (mut recovery, stores) =
-            (SpaceRecovery::default(), (&*self.history, &*self.durability));
+            (SpaceRecovery::default(), (&*self.history, &*self.durability, &*self.progress.gauge));
         loop {
             self.parking.begin_attempt(id.index);
-            writer.set_capacity(self.progress.capacity());
+            writer.set_capacity(self.progress.gauge.capacity_with_wal());
             #[cfg(not(test))]
             let apply = || writer.apply(entry, wanted);
             #[cfg(test)]

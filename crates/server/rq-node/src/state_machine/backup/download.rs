@@ -22,9 +22,6 @@ use crate::Error;
 /// How often the size of the WAL is checked during a backup from the live database.
 const WAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The WAL may always grow by this many bytes, so that an election or a few small writes do not cancel a backup.
-const WAL_GROWTH_MIN: u64 = 1 << 20;
-
 const BACKUP_CANCELLED: &str = "a backup was cancelled: the disk has no space for a local copy, and the WAL grew too \
     much while the backup was read from the live database; free disk space, pause writes, or back up another node";
 
@@ -100,17 +97,6 @@ impl DatabaseCopier {
         opening.await.map_err(|_| Error::ShuttingDown)?
     }
 
-    /// The size of the WAL at which a live backup that starts now is cancelled: when the WAL has used half of the
-    /// remaining space, or has reached half of its own limit.
-    fn wal_limit(&self) -> u64 {
-        let free = self.environment.files.free_space(&self.scratch).unwrap_or_default();
-        // Above the floor, leave space for writes. Below it, this node accepts none anyway.
-        let usable = free.checked_sub(self.free_bytes_min).unwrap_or(free);
-        let now = self.wal.bytes();
-        let limit = now.saturating_add(usable / 2).min(self.wal_bytes_max / 2);
-        limit.max(now + WAL_GROWTH_MIN)
-    }
-
     /// Returns a task that closes a reader of the live database, and logs `warning`, when the WAL
     /// has grown too much. The task ends with the reader.
     pub(crate) fn cancel_at_wal_limit(
@@ -118,7 +104,8 @@ impl DatabaseCopier {
         reader: PageReaderHandle,
         warning: &'static str,
     ) -> impl Future<Output = ()> + use<> {
-        let (limit, wal) = (self.wal_limit(), self.wal.clone());
+        let wal = self.wal.clone();
+        let limit = self.space.gauge.now().wal_limit_of_backup(wal.bytes(), self.wal_bytes_max);
         async move {
             while reader.is_open() && wal.bytes() <= limit {
                 tokio::time::sleep(WAL_POLL_INTERVAL).await;

@@ -33,7 +33,11 @@ use self::pace::PacedWriter;
 use crate::{
     Error, Limits,
     base::{command::checksum::RunningChecksum, environment::Environment, identity::Paths},
-    state_machine::{engine::Engine, progress::Progress, space::DiskSpace},
+    state_machine::{
+        engine::Engine,
+        progress::Progress,
+        space::{DiskSpace, policy::Claim},
+    },
 };
 
 /// The memory limit for reads, divided by this number, is how much of a copy may stay in the page cache. Linux starts
@@ -130,8 +134,6 @@ pub(crate) struct DatabaseCopier {
     environment: Environment,
     database: PathBuf,
     scratch: PathBuf,
-    /// The free space reserved for writes.
-    free_bytes_min: u64,
     /// How many bytes of a copy may stay in the system's cache.
     cached: u64,
     /// Held while a copy is made.
@@ -155,7 +157,6 @@ impl DatabaseCopier {
             environment: environment.clone(),
             database: paths.database.clone(),
             scratch: paths.scratch.clone(),
-            free_bytes_min: limits.free_bytes_min,
             cached: limits.query_memory_max / CACHED_PART,
             copy_lock: Arc::default(),
             next: Arc::default(),
@@ -229,11 +230,11 @@ impl DatabaseCopier {
     /// is not counted.
     fn check_free_space(&self, bytes: u64, form: CopyForm) -> Result<(), CopyError> {
         let copies = if form == CopyForm::Vacuumed { 2 } else { 1 };
-        let needed = bytes.saturating_mul(copies).saturating_add(self.space.reserve());
-        match self.environment.files.free_space(&self.scratch) {
-            Ok(free) if free < needed => Err(CopyError::NoRoom { needed, free }),
-            _ => Ok(()),
-        }
+        let verdict = self.space.admit(Claim::OptionalCopy, bytes.saturating_mul(copies));
+        verdict.map_err(|shortage| CopyError::NoRoom {
+            needed: shortage.required(),
+            free: shortage.free,
+        })
     }
 
     /// The name of a new file in `scratch/`.

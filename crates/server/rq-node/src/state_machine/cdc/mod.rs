@@ -31,12 +31,10 @@ use self::store::{NextRecord, ReadPosition, Store, View};
 use crate::base::environment::boot_id;
 use crate::base::memory::Reservation;
 use crate::base::options::Recording;
+use crate::state_machine::space::{DiskGauge, policy::Disk};
 
 /// How long recording continues after the last subscriber has left, so that it can reconnect without a gap.
 const LINGER_TIME: Duration = Duration::from_secs(600);
-
-/// Records that no delivery needs take at most this fraction of the space that is free without them.
-const SPACE_PER_RECORD_BYTE: u64 = 4;
 
 /// The file that stores the last entry whose changes were delivered.
 const DELIVERED: &str = "delivered";
@@ -47,12 +45,16 @@ const MARKER_FILE: &str = "whole";
 /// The reason given for a gap before the oldest record.
 const NOT_RETAINED: &str = "older changes are not kept";
 
+/// The reason given for a gap instead of a record that does not fit.
+const NO_SPACE: &str = "the disk had no space for the changes";
+
 /// This node's recorder of row changes.
 #[derive(Debug)]
 pub(crate) struct Changes {
     files: Arc<dyn Files>,
     directory: PathBuf,
     recording: Recording,
+    gauge: Arc<DiskGauge>,
     /// Whether entries are to be recorded; checked before each entry.
     wanted: AtomicBool,
     /// Whether the node is about to stop.
@@ -117,10 +119,15 @@ pub enum Recorded {
 
 impl Changes {
     /// Creates the recorder. Nothing is recorded or read before [`resume`](Self::resume).
-    pub(crate) fn new(files: Arc<dyn Files>, directory: PathBuf, recording: Recording) -> Self {
+    pub(crate) fn new(
+        files: Arc<dyn Files>,
+        directory: PathBuf,
+        recording: Recording,
+        gauge: Arc<DiskGauge>,
+    ) -> Self {
         let wanted = AtomicBool::new(recording.always);
         let (is_stopping, state, news) = (AtomicBool::new(false), Mutex::default(), Condvar::new());
-        Self { files, directory, recording, wanted, is_stopping, state, news }
+        Self { files, directory, recording, gauge, wanted, is_stopping, state, news }
     }
 
     /// Continues what an earlier process recorded. `applied` is the last entry in the database.
@@ -222,6 +229,39 @@ impl Changes {
             file.write_at(format!("{index:020}\n").as_bytes(), 0)
         })();
         self.warn_on_failure(state, written);
+    }
+
+    /// The size of all records.
+    pub(crate) fn bytes(&self) -> u64 {
+        lock(&self.state).store.as_ref().map_or(0, Store::bytes)
+    }
+
+    /// The size of the files whose records wait for their delivery.
+    pub(crate) fn undelivered_bytes(&self) -> u64 {
+        let state = lock(&self.state);
+        state.store.as_ref().map_or(0, |store| store.bytes_after(self.last_unneeded(&state)))
+    }
+
+    /// Removes the records that the disk cannot afford, also while no entries are applied.
+    pub(crate) fn release_space(&self) {
+        let state = &mut *lock(&self.state);
+        if let Err(error) = self.remove_unneeded(state, self.gauge.last()) {
+            tracing::debug!(component = "changes", "cannot remove old records: {error}");
+        }
+    }
+
+    /// The last entry whose records no delivery needs.
+    fn last_unneeded(&self, state: &RecorderState) -> u64 {
+        if self.recording.keeps_undelivered { state.delivered.unwrap_or(0) } else { u64::MAX }
+    }
+
+    fn remove_unneeded(&self, state: &mut RecorderState, disk: Disk) -> io::Result<()> {
+        let last_unneeded = self.last_unneeded(state);
+        let Some(store) = state.store.as_mut() else { return Ok(()) };
+        let allowance = disk.record_allowance(store.bytes());
+        // Only whole files can be removed.
+        store.limit_file_size(allowance / 2);
+        store.limit(self.recording.bytes_max.min(allowance), last_unneeded)
     }
 
     /// Stores up to which entry the records are complete, and ends all subscriptions.
@@ -367,24 +407,24 @@ impl ChangeListener for Changes {
         let state = &mut *lock(&self.state);
         // If the gap before this entry could not be written, a record here would hide that changes are missing.
         let has_failed = state.has_failed;
+        let last_unneeded = self.last_unneeded(state);
         let Some(store) = state.store.as_mut() else { return };
-        let free = self.files.free_space(&self.directory).unwrap_or(u64::MAX);
-        let affordable = free.saturating_add(store.bytes()) / SPACE_PER_RECORD_BYTE;
-        // Only whole files can be removed.
-        store.limit_file_size(affordable / 2);
-        let written = match payload {
-            _ if has_failed => Ok(()),
-            Some(payload) => store.append(entry.index, &payload),
-            None => store.withdraw(entry.index),
-        };
-        let Recording { bytes_max, keeps_undelivered, .. } = self.recording;
-        let limited = store.limit(bytes_max.min(affordable), |last, bytes| {
-            let is_needed =
-                keeps_undelivered && state.delivered.is_none_or(|delivered| delivered < last);
-            let fits = || self.files.free_space(&self.directory).is_ok_and(|free| bytes < free);
-            is_needed && (bytes <= bytes_max || fits())
-        });
-        self.warn_on_failure(state, written.and(limited));
+
+        // An earlier attempt at this entry may have left its record.
+        let mut written = if has_failed { Ok(()) } else { store.withdraw(entry.index) };
+        let disk = self.gauge.now();
+        if !has_failed
+            && written.is_ok()
+            && let Some(mut payload) = payload
+        {
+            let undelivered = store.bytes_after(last_unneeded);
+            if !disk.admits_record(payload.len() as u64, undelivered, self.recording.bytes_max) {
+                payload = record::encode_gap(clock_ms, NO_SPACE);
+            }
+            written = store.append(entry.index, &payload);
+        }
+        let removed = self.remove_unneeded(state, disk);
+        self.warn_on_failure(state, written.and(removed));
     }
 
     fn committed(&self, entry: EntryId) {
@@ -531,7 +571,8 @@ mod tests {
 
     fn open(directory: &TempDir, applied: u64) -> Arc<Changes> {
         let path = directory.path().join("changes");
-        let changes = Changes::new(Arc::new(RealFiles), path, Recording::default());
+        let changes =
+            Changes::new(Arc::new(RealFiles), path, Recording::default(), DiskGauge::unlimited());
         changes.resume(applied);
         Arc::new(changes)
     }
@@ -652,21 +693,32 @@ mod tests {
     }
 
     #[test]
-    fn a_nearly_full_disk_keeps_only_the_undelivered_records() {
+    fn a_nearly_full_disk_keeps_the_undelivered_records_and_leaves_a_gap() {
         let directory = tempfile::tempdir().unwrap();
         let files = crate::testing::simulator::world::Disks::new().files;
-        files.set_free_space(Some(1 << 20));
+        files.set_free_space(Some(2 << 20));
         let recording = Recording { always: true, keeps_undelivered: true, ..Recording::default() };
-        let changes = Changes::new(Arc::new(files), directory.path().join("changes"), recording);
+        let gauge = DiskGauge::new(Arc::new(files.clone()), directory.path(), 0);
+        let path = directory.path().join("changes");
+        let changes = Arc::new(Changes::new(Arc::new(files.clone()), path, recording, gauge));
         let record = |index| {
             let entry = EntryId { term: 1, index };
             assert!(changes.listens(entry));
             changes.changes(entry, 0, Err(&"x".repeat(100_000)));
             changes.committed(entry);
-            lock(&changes.state).store.as_ref().unwrap().bytes()
         };
-        assert!((1..=30).map(record).max() > Some(3_000_000));
+        (1..=30).for_each(record);
+        files.set_free_space(Some(1 << 20));
+        record(31);
+        let mut subscription = changes.follow(Start::After(0), 31);
+        let reasons = std::iter::from_fn(|| match subscription.next(Duration::ZERO).unwrap()? {
+            Recorded::Gap { reason, .. } => Some(reason.len()),
+            Recorded::Entry { .. } => None,
+        });
+        assert_eq!(Vec::from_iter(reasons), [vec![100_000; 30], vec![NO_SPACE.len()]].concat());
+
         changes.record_delivered(30);
-        assert!(record(31) < 1_200_000);
+        changes.release_space();
+        assert!(changes.bytes() < 1_200_000);
     }
 }

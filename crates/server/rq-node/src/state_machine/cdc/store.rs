@@ -200,20 +200,28 @@ impl Store {
         self.files.sync_directory(&self.directory)
     }
 
-    /// Removes the oldest files while the total size exceeds `bytes`. Keeps the last file, and those for which
-    /// `is_kept` returns true; it is given the file's last possible entry and the total size.
-    pub(super) fn limit(
-        &mut self,
-        bytes: u64,
-        is_kept: impl Fn(u64, u64) -> bool,
-    ) -> io::Result<()> {
+    /// Removes the oldest files while the total size exceeds `bytes`. Keeps the last file, and those
+    /// that may hold an entry after `last_unneeded`.
+    pub(super) fn limit(&mut self, bytes: u64, last_unneeded: u64) -> io::Result<()> {
         while let Some(next) = self.segments.get(1)
+            && next.after <= last_unneeded
             && self.bytes() > bytes
-            && !is_kept(next.after, self.bytes())
         {
             self.remove(0)?;
         }
         Ok(())
+    }
+
+    /// The size of the files that may hold an entry after `index`.
+    pub(super) fn bytes_after(&self, index: u64) -> u64 {
+        let (mut bytes, mut last_entry) = (0, self.last());
+        for segment in self.segments.iter().rev() {
+            if last_entry > Some(index) {
+                bytes += segment.end;
+            }
+            last_entry = Some(segment.after);
+        }
+        bytes
     }
 
     /// The total size of the records in bytes.
@@ -448,12 +456,12 @@ mod tests {
             write(&mut store, index, 5 << 20);
         }
         let bytes = store.bytes();
-        store.limit(31 << 20, |last, all| last == 4 && all == bytes).unwrap();
+        store.limit(31 << 20, 3).unwrap();
         assert_eq!(store.bytes(), bytes);
-        store.limit(31 << 20, |_, _| false).unwrap();
+        store.limit(31 << 20, u64::MAX).unwrap();
         assert_eq!(indexes(&store, 0), [-4, 5, 6, 7, 8, 9, 10]);
         assert!(store.bytes() <= 31 << 20);
-        store.limit(0, |_, _| false).unwrap();
+        store.limit(0, u64::MAX).unwrap();
         assert_eq!(indexes(&store, 0), [-8, 9, 10]);
         store.clear().unwrap();
         assert_eq!(fs::read_dir(directory.path().join("changes")).unwrap().count(), 0);

@@ -33,7 +33,7 @@ use rq_history::{WriteId, status::HistoryStatus};
 use rq_storage::{File, Files};
 use rq_sync::lock;
 
-use crate::base::options::Recording;
+use crate::{base::options::Recording, state_machine::space::DiskGauge};
 
 /// The history of one node.
 #[derive(Debug)]
@@ -41,16 +41,13 @@ pub(crate) struct History {
     files: Arc<dyn Files>,
     directory: PathBuf,
     options: Recording,
-    /// The free space below which writes are refused.
-    free_bytes_min: u64,
+    gauge: Arc<DiskGauge>,
     state: Mutex<State>,
     last_status: Mutex<HistoryStatus>,
     /// Held while segments are sealed or removed.
     maintenance: Mutex<()>,
     /// The current limit in bytes; 0 while nothing is recorded.
     limit: AtomicU64,
-    /// The size of the files at the last maintenance.
-    pub(crate) used_bytes: Arc<AtomicU64>,
     stores_directories: AtomicBool,
     /// Whether a failure was logged since the last recorded entry.
     has_warned: AtomicBool,
@@ -106,18 +103,17 @@ impl History {
         files: Arc<dyn Files>,
         data_directory: &Path,
         options: Recording,
-        free_bytes_min: u64,
+        gauge: Arc<DiskGauge>,
     ) -> Self {
         Self {
             files,
             directory: data_directory.join("history"),
             options,
-            free_bytes_min,
+            gauge,
             state: Mutex::default(),
             last_status: Mutex::default(),
             maintenance: Mutex::default(),
             limit: AtomicU64::new(0),
-            used_bytes: Arc::default(),
             stores_directories: AtomicBool::new(false),
             has_warned: AtomicBool::new(false),
         }
@@ -133,7 +129,7 @@ impl History {
         if let Err(error) = self.list_files(raft_id, applied) {
             self.warn(&error);
         }
-        self.update_limit(false);
+        self.update_limit();
     }
 
     fn path(&self, stem: impl std::fmt::Display, extension: &str) -> PathBuf {

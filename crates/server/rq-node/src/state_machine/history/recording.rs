@@ -260,7 +260,7 @@ mod tests {
     use rq_storage::{FaultFiles, FaultHook, OperationKind, Verdict};
 
     use super::*;
-    use crate::base::options::Recording;
+    use crate::{base::options::Recording, state_machine::space::DiskGauge};
 
     /// The extensions of the files that were synced, in order.
     #[derive(Default)]
@@ -281,7 +281,7 @@ mod tests {
         let syncs = Arc::new(SyncLog::default());
         let files = Arc::new(FaultFiles::new(Arc::clone(&syncs) as _));
         let options = Recording { history_keep: Duration::from_secs(10), ..Recording::default() };
-        let history = History::new(files, directory.path(), options, 0);
+        let history = History::new(files, directory.path(), options, DiskGauge::unlimited());
         history.resume(1, 0);
         let id = WriteId::of_request(1, 0);
         let chunk = history.write_chunk(id, 0, &[b"rows"]).unwrap().unwrap();

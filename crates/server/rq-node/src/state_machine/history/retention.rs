@@ -50,19 +50,14 @@ impl History {
         if has_expired {
             lock(&self.state).shrink_cause = None;
         }
-        self.update_limit(false);
+        self.update_limit();
         self.update_status();
-    }
-
-    /// Gives up space for a write that would otherwise be refused, if that can help.
-    pub(crate) fn enforce_limit(&self) {
-        self.update_limit(true);
     }
 
     /// Sets the limit from the state of the disk, and removes what exceeds it. While there are writes,
     /// the history takes no more than it leaves free above the minimum. If writes would be refused even
     /// without the history, it only stops growing.
-    pub(super) fn update_limit(&self, is_write_waiting: bool) {
+    pub(super) fn update_limit(&self) {
         if !self.is_enabled() {
             return;
         }
@@ -70,21 +65,21 @@ impl History {
             self.limit.store(0, Ordering::Relaxed);
             return self.discard();
         }
-        let disk = self.files.total_space(&self.directory).unwrap_or(u64::MAX);
-        let free = self.free_bytes();
+        let total = self.gauge.total_bytes().unwrap_or(u64::MAX);
+        let disk = self.gauge.now();
         let mut state = lock(&self.state);
-        let has_writes = is_write_waiting || state.applied != state.applied_at_last_limit;
+        let has_writes = state.applied != state.applied_at_last_limit;
         state.applied_at_last_limit = state.applied;
         let used = state.used_bytes();
-        let spare = free.saturating_add(used).saturating_sub(self.free_bytes_min);
-        let affordable = if spare == 0 {
-            *state.limit_on_full_disk.get_or_insert(used + GROWTH_ON_FULL_DISK_BYTES)
-        } else {
-            state.limit_on_full_disk = None;
-            if has_writes { spare / 2 } else { (spare / 2).max(used + GROWTH_ON_FULL_DISK_BYTES) }
+        let affordable = match disk.history_allowance(used) {
+            None => *state.limit_on_full_disk.get_or_insert(used + GROWTH_ON_FULL_DISK_BYTES),
+            Some(allowance) => {
+                state.limit_on_full_disk = None;
+                if has_writes { allowance } else { allowance.max(used + GROWTH_ON_FULL_DISK_BYTES) }
+            }
         };
         drop(state);
-        let configured = self.options.history_bytes_max.min(disk / DISK_DIVISOR);
+        let configured = self.options.history_bytes_max.min(total / DISK_DIVISOR);
         let limit = configured.min(affordable);
         self.limit.store(limit, Ordering::Relaxed);
         self.shrink_to(limit, if affordable < configured { SHORT_OF_SPACE } else { AT_LIMIT });
@@ -107,7 +102,7 @@ impl History {
     pub(crate) fn release_space(&self, needed: u64) {
         let used = lock(&self.state).used_bytes();
         if used > 0
-            && let Some(kept) = self.free_bytes().saturating_add(used).checked_sub(needed)
+            && let Some(kept) = self.gauge.now().free.saturating_add(used).checked_sub(needed)
             && kept < used
         {
             self.shrink_to(kept, SHORT_OF_SPACE);
@@ -120,18 +115,9 @@ impl History {
         self.shrink_to(used.saturating_sub(bytes), SHORT_OF_SPACE);
     }
 
-    /// The disk space that the history takes, and would give up for writes.
-    pub(crate) fn used_bytes(&self) -> u64 {
-        self.used_bytes.load(Ordering::Relaxed)
-    }
-
     /// Removes all records, because the database that they describe was wrong.
     pub(crate) fn discard(&self) {
         self.remove_oldest_while(|| true);
-    }
-
-    fn free_bytes(&self) -> u64 {
-        self.files.free_space(&self.directory).unwrap_or(u64::MAX)
     }
 
     /// Closes a journal that is old enough, and returns the first indexes of the journals to seal.
@@ -267,7 +253,7 @@ impl History {
             self.remove(&self.path(first, "journal"));
             self.remove(&self.path(first, "segment"));
         }
-        self.used_bytes.store(lock(&self.state).used_bytes(), Ordering::Relaxed);
+        self.gauge.set_history_bytes(lock(&self.state).used_bytes());
         has_removed
     }
 }

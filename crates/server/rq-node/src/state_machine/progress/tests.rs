@@ -8,7 +8,7 @@ fn entry(index: u64) -> EntryId {
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_entry_is_reported_until_it_is_applied() {
-    let progress = Progress::new(Some(entry(10)), 0);
+    let progress = Progress::new(Some(entry(10)), DiskGauge::unlimited());
     progress.begin_applying(CurrentEntry {
         index: 11,
         command: None,
@@ -30,7 +30,7 @@ async fn a_slow_entry_is_reported_until_it_is_applied() {
 
 #[tokio::test(start_paused = true)]
 async fn staleness_is_the_age_of_the_oldest_unapplied_commit() {
-    let progress = Progress::new(Some(entry(10)), 0);
+    let progress = Progress::new(Some(entry(10)), DiskGauge::unlimited());
     let limit = Duration::from_secs(1);
     let pass = |milliseconds| tokio::time::advance(Duration::from_millis(milliseconds));
     assert!(!progress.lags_by_more_than(limit));
@@ -57,7 +57,7 @@ async fn staleness_is_the_age_of_the_oldest_unapplied_commit() {
 /// A node that always follows closely is never considered stale, however long it runs.
 #[tokio::test(start_paused = true)]
 async fn a_constant_small_lag_does_not_accumulate() {
-    let progress = Progress::new(Some(entry(1)), 0);
+    let progress = Progress::new(Some(entry(1)), DiskGauge::unlimited());
     for index in 2..3000 {
         progress.record_leader_contact(Some(index), Some(index));
         assert!(!progress.lags_by_more_than(Duration::from_millis(100)));
@@ -70,7 +70,7 @@ async fn a_constant_small_lag_does_not_accumulate() {
 /// Entries of a leader that was deposed are replaced by those of the next.
 #[tokio::test(start_paused = true)]
 async fn uncommitted_entries_do_not_count_as_missing() {
-    let progress = Progress::new(Some(entry(10)), 0);
+    let progress = Progress::new(Some(entry(10)), DiskGauge::unlimited());
     progress.record_leader_contact(Some(20), Some(10));
     progress.record_lag(5000);
     assert!(progress.lags_by_more_than(Duration::from_secs(1)));

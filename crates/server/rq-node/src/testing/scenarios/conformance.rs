@@ -213,7 +213,10 @@ impl StoreBuilder<TypeConfig, Orderly, Orderly, Guard> for Builder {
         let log_options = LogOptions { execution: self.execution, ..options(directory.path()).log };
         let files = Arc::new(RealFiles) as Arc<dyn Files>;
         let (log, _) = Log::open(files, &raft, log_options).unwrap();
-        let progress = Arc::new(Progress::new(opened.state.applied, 0));
+        let progress = Arc::new(Progress::new(
+            opened.state.applied,
+            crate::state_machine::space::DiskGauge::unlimited(),
+        ));
         let durability =
             Arc::new(Durability::new(checkpointer, Arc::clone(&progress), self.execution));
         let core = ApplierParts {

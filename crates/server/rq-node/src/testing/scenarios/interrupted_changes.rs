@@ -9,6 +9,7 @@ use rq_sqlite::{ChangeListener as _, EntryId};
 use crate::{
     Recorded, Recording, Start,
     state_machine::cdc::Changes,
+    state_machine::space::DiskGauge,
     testing::simulator::{
         seeded::Seeded,
         world::{Disks, Event, FAULTS, Fate, scratch_directory},
@@ -22,7 +23,12 @@ const LAST: u64 = 8;
 
 fn open(disks: &Disks, directory: &Path, applied: u64) -> Arc<Changes> {
     let recording = Recording { always: true, ..Recording::default() };
-    let changes = Changes::new(Arc::new(disks.files.clone()), directory.to_owned(), recording);
+    let changes = Changes::new(
+        Arc::new(disks.files.clone()),
+        directory.to_owned(),
+        recording,
+        DiskGauge::unlimited(),
+    );
     changes.resume(applied);
     Arc::new(changes)
 }

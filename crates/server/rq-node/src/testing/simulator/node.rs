@@ -11,6 +11,7 @@ use crate::{
     ServiceReport, Snapshots, TimedOutcome, Timing,
     serving::read::{ROUND_TIMEOUT, gather::ValueCollector},
     state_machine::history::History,
+    state_machine::space::DiskGauge,
     testing::simulator::seeded::Seeded,
 };
 
@@ -196,7 +197,12 @@ pub(crate) async fn number(node: &Node, sql: &str) -> i64 {
 pub(crate) fn no_changes() -> Arc<crate::state_machine::cdc::Changes> {
     let files = Arc::new(rq_storage::RealFiles);
     let nowhere = Path::new("/nonexistent").to_owned();
-    Arc::new(crate::state_machine::cdc::Changes::new(files, nowhere, crate::Recording::default()))
+    Arc::new(crate::state_machine::cdc::Changes::new(
+        files,
+        nowhere,
+        crate::Recording::default(),
+        DiskGauge::unlimited(),
+    ))
 }
 
 /// An `IncomingLoads` store that receives no loads.
@@ -312,6 +318,6 @@ pub(crate) fn no_history() -> Arc<History> {
         Arc::new(rq_storage::RealFiles),
         "nowhere".as_ref(),
         crate::Recording::default(),
-        0,
+        DiskGauge::unlimited(),
     ))
 }

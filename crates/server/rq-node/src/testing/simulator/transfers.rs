@@ -31,6 +31,7 @@ use crate::{
         Installer, Receiver, SnapshotSource, TransferError, TransferOptions, TransferSummary,
         Transfers,
     },
+    state_machine::space::DiskGauge,
     state_machine::{
         apply::{Applier, ApplierParts, durability::Durability},
         progress::Progress,
@@ -117,7 +118,7 @@ impl Party {
         };
         let Database { writer, checkpointer, replacer, opened, .. } =
             Database::open(&options, WriterOptions::default())?;
-        let progress = Arc::new(Progress::new(opened.state.applied, 0));
+        let progress = Arc::new(Progress::new(opened.state.applied, DiskGauge::unlimited()));
         let wal = checkpointer.wal_size();
         let durability = Durability::new(checkpointer, Arc::clone(&progress), execution);
         let durability = Arc::new(durability);
@@ -137,8 +138,15 @@ impl Party {
         let applier = Arc::new(Applier::start(core, execution).unwrap());
         let installer = TestInstaller { applier: Arc::clone(&applier) };
         let replacer = applier.replacer().clone();
-        let receiver =
-            Receiver::new(disk.files, path("scratch"), replacer, execution, Box::new(installer));
+        let gauge = DiskGauge::new(Arc::clone(&disk.files), &path(""), 0);
+        let receiver = Receiver::new(
+            disk.files,
+            gauge,
+            path("scratch"),
+            replacer,
+            execution,
+            Box::new(installer),
+        );
         let images = Mutex::default();
         Ok(Self { applier, durability, progress, receiver, wal, images, salt: 0, directory })
     }

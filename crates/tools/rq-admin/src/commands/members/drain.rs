@@ -250,6 +250,14 @@ async fn admit(
         );
         return Err(Failure::new(Exit::Refused, reason));
     }
+    let full_voters = cluster.full_voters_needed_without(name);
+    if !full_voters.is_empty() {
+        terminal::warn(&format!(
+            "writes will be refused while node {name} is stopped, because a majority then needs a voter that is \
+             below -limit-free-space: {}. To avoid that, free space first: rqctl runbook full-disk",
+            full_voters.join(", ")
+        ));
+    }
     let action = hold.map(|hold| MemberAction::Drain {
         hold_ms: u64::try_from(hold.as_millis()).unwrap_or(u64::MAX).min(HOLD_MS_MAX),
     });

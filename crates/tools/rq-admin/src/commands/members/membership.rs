@@ -160,7 +160,7 @@ pub(super) async fn lack(
     };
     if is_wanted(NodeState::Voter) && !member.node.is_voter {
         let reason = "it is not a voter yet".to_owned();
-        return Ok(Some(transfer_progress(client, member).await.unwrap_or(reason)));
+        return Ok(Some(cause_of_delay(client, member).await.unwrap_or(reason)));
     }
     if is_wanted(NodeState::Replica) && member.node.is_voter {
         return Ok(Some("it is still a voter".to_owned()));
@@ -177,12 +177,17 @@ pub(super) async fn lack(
     }
     let last = response.checks.last().map_or("no reason given", String::as_str);
     let reason = format!("it is not ready: {last}");
-    Ok(Some(transfer_progress(client, member).await.unwrap_or(reason)))
+    Ok(Some(cause_of_delay(client, member).await.unwrap_or(reason)))
 }
 
-/// Says how much of the database a member has received, if it is receiving one.
-async fn transfer_progress(client: &Client, member: &Member) -> Option<String> {
+/// Says why a member cannot apply writes, or how much of the database it has received.
+async fn cause_of_delay(client: &Client, member: &Member) -> Option<String> {
     let status = Box::pin(member.ask(client)).await.ok()?;
+    if let Some(reason) = status.disk.apply.obstacle() {
+        return Some(format!(
+            "it cannot apply writes, and rqctl status names the remedy: {reason}"
+        ));
+    }
     Some(format!("it {}", status.transfer_progress(None)?))
 }
 

@@ -134,8 +134,10 @@ impl Connection {
         for (member, response) in std::mem::take(&mut self.members).into_iter().zip(responses) {
             // A member that times out is left out until the next listing, or it would delay every check.
             let Ok(status) = response else { continue };
-            // A member with a full disk must not stop the job that frees the space of the others.
-            let lags = |status: MemberStatus| status.applied_index < index && !status.is_stalled();
+            // A member that cannot apply writes must not stop the job that frees the space of the others.
+            let lags = |status: MemberStatus| {
+                status.applied_index < index && status.disk.apply.obstacle().is_none()
+            };
             if status.map(MemberStatus::read).is_ok_and(lags) {
                 lagging = Some(member.0.clone());
             }

@@ -193,8 +193,8 @@ impl<'a> Job<'a> {
         if waited >= timeout {
             let message = format!(
                 "the file is still not truncated on {members} after {}; that happens automatically \
-                 once the node has caught up, and no backup or long read uses the old pages (see \
-                 rqctl status)",
+                 once the node has caught up, and no backup, long read or other program uses the \
+                 old pages",
                 GoDuration::from(timeout)
             );
             return Err(Failure::new(Exit::TimedOut, message));

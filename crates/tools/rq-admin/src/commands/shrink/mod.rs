@@ -8,8 +8,13 @@ mod report;
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use rq_api::shrink::{Phase, ShrinkRequest, ShrinkResponse};
-use rq_terminal::{failure::Failure, interruption, terminal::Danger};
+use rq_terminal::{
+    failure::Failure,
+    interruption,
+    terminal::{Danger, warn},
+};
 
 use self::job::Job;
 use crate::{
@@ -48,6 +53,7 @@ async fn plan_and_run(context: &Context, args: &Shrink) -> Result<JobOutput, Fai
     let has_work = plan.phase != Phase::Done;
     if has_work {
         job::warn_about_damage(&plan.damaged);
+        Box::pin(warn_about_mounts(&connection)).await;
     }
     if context.global.dry_run {
         context.print_unless_quiet(&report::dry_run(&plan))?;
@@ -76,6 +82,18 @@ async fn plan_and_run(context: &Context, args: &Shrink) -> Result<JobOutput, Fai
         gauges: vec![now, returned.clone(), size, complete.clone()],
         environment: vec![("RQ_RETURNED_BYTES", returned.into()), ("RQ_COMPLETE", complete.into())],
     })
+}
+
+/// Warns that the steps can fail the transactions of applications on mounts, if there are any.
+async fn warn_about_mounts(connection: &Connection) {
+    let statuses = join_all(connection.member_statuses()).await;
+    if statuses.iter().flatten().any(|status| status.document["mounts"].is_array()) {
+        warn(
+            "for an application on a mount, each step is a commit of another connection. A \
+             transaction that reads before it writes then fails with \"database is locked\"; use \
+             BEGIN IMMEDIATE, or shrink while the application is idle",
+        );
+    }
 }
 
 /// Requests the leader's estimate, and finds the members.

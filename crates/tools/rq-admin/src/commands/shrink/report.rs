@@ -27,6 +27,12 @@ pub(super) fn change(plan: &ShrinkResponse) -> String {
             "{sizes}. There is nothing to shrink; only VACUUM packs pages that are partly empty"
         );
     }
+    if plan.moved_bytes == 0 && !plan.waiting_for.is_empty() {
+        return format!(
+            "{sizes}. This waits until the file is truncated on {}",
+            nodes(&plan.waiting_for)
+        );
+    }
     format!("{sizes}. This moves {}, in short writes", friendly_bytes(plan.moved_bytes))
 }
 

@@ -104,7 +104,7 @@ impl Directories {
             (catalog.rows.clone(), catalog.last_change == last_change && !catalog.rows.is_empty())
         };
         let stored = if is_current { None } else { Some(self.read_catalog().await?) };
-        let own = SpaceReport { reserve: self.reserve(), ..state.space.measure() };
+        let own = SpaceReport { reserve: self.reserve(), ..state.space.report() };
         let voters = replication.consensus.members().iter().filter(|member| member.voter).count();
         self.update_reserve();
         let mut catalog = lock(&self.catalog);
@@ -127,7 +127,7 @@ impl Directories {
     pub(super) fn update_reserve(&self) {
         let stores_directories = self.mounts.writes.kind.stores_directories();
         let reserve = if stores_directories { directory_reserve(&self.mounts) } else { 0 };
-        self.mounts.state.space.set_directory_reserve(reserve);
+        self.mounts.state.space.gauge.set_directory_reserve(reserve);
     }
 
     async fn read_catalog(&self) -> CallResult<(Vec<ControlRow>, DatabaseSize)> {

@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use crate::state_machine::space::policy::Claim;
 use rq_mount_protocol::{Commit, Outcome, Receipt, RejectionKind, commit_too_large};
 use rq_sqlite::{EntryId, PageCommit, PageRejection, Writer};
 
@@ -128,13 +129,10 @@ impl Mounts {
             let message = commit_too_large(bytes, max);
             return Err(CommitFailure::Final(Outcome::rejected(RejectionKind::Full, message)));
         }
-        // The pages go into the log, the WAL and the database file.
-        let floor = self.base.options.limits.free_bytes_min.saturating_add(3 * bytes);
-        let is_short = self.state.progress.free_bytes().is_some_and(|free| free < floor);
-        match is_short.then(|| self.state.engine.free_bytes_for(floor)).flatten() {
-            Some(free) if free < floor => return Err(Error::disk_full(free, floor).into()),
-            _ => self.writes.admit()?,
+        if let Err(shortage) = self.state.space.admit(Claim::Entry, bytes) {
+            return Err(Error::disk_full(shortage.free, shortage.required()).into());
         }
+        self.writes.admit()?;
         let rejection = |message| Outcome::rejected(RejectionKind::Full, message);
         self.writes.space.check_pages(bytes).map_err(rejection).map_err(CommitFailure::Final)
     }

@@ -1,38 +1,105 @@
 //! Collects the pages that a mount lacks, from one snapshot of this node's database.
 //!
-//! The response is complete, in memory or in a scratch file, before its first byte is sent. So a slow mount never keeps
-//! the WAL from restarting.
+//! If the disk has space, the response is complete before its first byte is sent, so that a slow
+//! mount never keeps the WAL from restarting. Otherwise the pages are read while they are sent.
 
 use std::{
-    io::Write as _,
+    fs::File,
+    io::{self, Write},
     sync::{Arc, Mutex},
     time::Duration,
 };
 
-use rq_api::error::Code;
 use rq_mount_protocol::{Action, MountCall, POLL_TIME, PageStreamHeader, PagesRequest};
 use rq_sqlite::{EntryId, PageReadError, PageReader, PageSnapshot, Sums, lock_page};
 use rq_storage::Execution;
 use rq_sync::lock;
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::timeout,
+};
 
 use super::{CATCH_UP_TIMEOUT, Mounts, entry_id, position_of};
-use crate::{Error, ScratchFile, replication::rpc::forward::Route};
+use crate::{Error, replication::rpc::forward::Route, state_machine::space::policy::Claim};
 
-/// A larger response is written to a scratch file.
+/// A larger response is streamed.
 const MEMORY_BYTES_MAX: usize = 1 << 20;
 /// How many pages are read at a time.
 const PAGES_AT_ONCE: usize = 64;
 /// How many connections are kept for later requests.
 const IDLE_READERS_MAX: usize = 4;
 
+const TRANSFER_CANCELLED: &str = "a transfer of pages to a mount was cancelled, and will be repeated: the disk has no \
+    space for a copy of them, and the WAL grew too much while they were sent";
+
 /// The response to a [`PagesRequest`].
-#[derive(Debug)]
 pub enum PageResponse {
     /// A small response, held in memory.
     Memory(Vec<u8>),
-    /// A large response, stored in a scratch file.
-    File(ScratchFile),
+    /// A large response, which this function writes. The function blocks.
+    Stream(WritePages),
+}
+
+type WritePages = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send>;
+
+impl std::fmt::Debug for PageResponse {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("PageResponse")
+    }
+}
+
+/// Encodes the pages of one snapshot that a mount lacks.
+struct PageEncoder {
+    reader: PageReader,
+    /// The pages that are yet to be read.
+    numbers: Box<dyn Iterator<Item = u32> + Send>,
+    /// The mount's request, with the checksums of the pages that it has.
+    request: PagesRequest,
+    page_size: u32,
+    /// The part of the response that is not written yet.
+    buffer: Vec<u8>,
+    is_complete: bool,
+    _comparison: Option<OwnedSemaphorePermit>,
+}
+
+impl PageEncoder {
+    /// Reads until the buffer is full, or holds the end of the response.
+    fn fill(&mut self, is_wanted: &dyn Fn() -> bool) -> Result<(), Error> {
+        let (checksums, _) = self.request.checksums.as_deref().unwrap_or_default().as_chunks();
+        let sums = Sums { page_size: self.page_size, pages: Vec::new() };
+        while !self.is_complete && self.buffer.len() <= MEMORY_BYTES_MAX {
+            let numbers = Vec::from_iter(self.numbers.by_ref().take(PAGES_AT_ONCE));
+            self.is_complete = numbers.len() < PAGES_AT_ONCE;
+            let append = |number: u32, data: &[u8]| {
+                let theirs = checksums.get(number as usize - 1);
+                if theirs.is_none_or(|sum| u64::from_le_bytes(*sum) != sums.of(number, data)) {
+                    self.buffer.extend_from_slice(&number.to_be_bytes());
+                    self.buffer.extend_from_slice(data);
+                }
+            };
+            self.reader.read(numbers, append).map_err(read_error)?;
+            if !is_wanted() {
+                return Err(Error::DeadlineExceeded);
+            }
+            if self.is_complete {
+                self.buffer.extend_from_slice(&[0; 4]);
+                self.reader.end();
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the buffer, and the rest of the response.
+    fn write_to(mut self, output: &mut dyn Write, is_wanted: &dyn Fn() -> bool) -> io::Result<()> {
+        loop {
+            output.write_all(&self.buffer)?;
+            if self.is_complete {
+                return Ok(());
+            }
+            self.buffer.clear();
+            self.fill(is_wanted).map_err(io::Error::other)?;
+        }
+    }
 }
 
 /// The connections that read pages for mounts.
@@ -71,10 +138,7 @@ impl Mounts {
         let interest = Arc::new(());
         let is_wanted = Arc::downgrade(&interest);
         let this = Arc::clone(self);
-        let collect = move || {
-            let _permit = permit;
-            this.collect(&request, &|| is_wanted.strong_count() > 0)
-        };
+        let collect = move || this.collect(request, permit, &|| is_wanted.strong_count() > 0);
         match self.reads.base.environment.execution {
             Execution::Inline => collect(),
             Execution::Threads => {
@@ -106,52 +170,60 @@ impl Mounts {
 
     fn collect(
         &self,
-        request: &PagesRequest,
+        request: PagesRequest,
+        comparison: Option<OwnedSemaphorePermit>,
         is_wanted: &dyn Fn() -> bool,
     ) -> Result<PageResponse, Error> {
-        let (mut reader, PageSnapshot { state, page_size, page_count }) = self.begin_snapshot()?;
+        let (reader, PageSnapshot { state, page_size, page_count }) = self.begin_snapshot()?;
         let applied = state.applied.unwrap_or_default();
-        let numbers: Box<dyn Iterator<Item = u32>> = match request.checksums {
+        let numbers: Box<dyn Iterator<Item = u32> + Send> = match request.checksums {
             Some(_) => Box::new(1..=page_count),
             None => match self.pages_between(entry_id(request.origin.position), applied) {
                 Some(pages) => Box::new(pages.into_iter()),
                 None => return Ok(PageResponse::Memory(Vec::new())),
             },
         };
-        let mut numbers =
-            numbers.filter(|it| *it <= page_count && *it != lock_page(page_size)).peekable();
-        let (checksums, _) = request.checksums.as_deref().unwrap_or_default().as_chunks();
-        let sums = Sums { page_size, pages: Vec::new() };
-        let position = position_of(applied);
-        let mut buffer = PageStreamHeader { position, page_size, page_count }.encode();
-        let mut spool = None;
-        while numbers.peek().is_some() {
-            let append = |number: u32, data: &[u8]| {
-                let theirs = checksums.get(number as usize - 1);
-                if theirs.is_none_or(|sum| u64::from_le_bytes(*sum) != sums.of(number, data)) {
-                    buffer.extend_from_slice(&number.to_be_bytes());
-                    buffer.extend_from_slice(data);
-                }
-            };
-            reader.read(numbers.by_ref().take(PAGES_AT_ONCE), append).map_err(read_error)?;
-            if !is_wanted() {
-                return Err(Error::DeadlineExceeded);
-            }
-            if buffer.len() > MEMORY_BYTES_MAX {
-                spool = Some(self.spool(spool, &buffer)?);
-                buffer.clear();
-            }
+        let bytes_max = numbers.size_hint().0 as u64 * u64::from(page_size);
+        let exists = move |number: &u32| *number <= page_count && *number != lock_page(page_size);
+        let header = PageStreamHeader { position: position_of(applied), page_size, page_count };
+        let mut encoder = PageEncoder {
+            reader,
+            numbers: Box::new(numbers.filter(exists)),
+            request,
+            page_size,
+            buffer: header.encode(),
+            is_complete: false,
+            _comparison: comparison,
+        };
+
+        encoder.fill(is_wanted)?;
+        if encoder.is_complete {
+            let mut idle = lock(&self.page_readers.idle);
+            idle.truncate(IDLE_READERS_MAX - 1);
+            idle.push(encoder.reader);
+            return Ok(PageResponse::Memory(encoder.buffer));
         }
-        reader.end();
-        let mut idle = lock(&self.page_readers.idle);
-        idle.truncate(IDLE_READERS_MAX - 1);
-        idle.push(reader);
-        drop(idle);
-        buffer.extend_from_slice(&[0; 4]);
-        match spool {
-            None => Ok(PageResponse::Memory(buffer)),
-            Some(_) => Ok(PageResponse::File(self.spool(spool, &buffer)?.0)),
+
+        let copier = &self.state.copier;
+        if self.state.space.admit(Claim::OptionalCopy, bytes_max).is_err() {
+            tokio::spawn(copier.cancel_at_wal_limit(encoder.reader.handle(), TRANSFER_CANCELLED));
+            let send = move |output: &mut dyn Write| encoder.write_to(output, &|| true);
+            return Ok(PageResponse::Stream(Box::new(send)));
         }
+
+        let copy = copier.new_file();
+        let write_copy = || {
+            let mut file = copy.create()?;
+            encoder.write_to(&mut file, is_wanted)?;
+            file.flush()
+        };
+        write_copy().map_err(|error| match error.downcast::<Error>() {
+            Ok(error) => error,
+            Err(error) => Error::internal(format!("cannot write the pages for a mount: {error}")),
+        })?;
+        let send =
+            move |output: &mut dyn Write| io::copy(&mut File::open(copy.path())?, output).map(drop);
+        Ok(PageResponse::Stream(Box::new(send)))
     }
 
     fn begin_snapshot(&self) -> Result<(PageReader, PageSnapshot), Error> {
@@ -179,35 +251,7 @@ impl Mounts {
         }
         None
     }
-
-    /// Appends to the scratch file, which is created if there is none yet.
-    fn spool(&self, spool: Option<Spool>, bytes: &[u8]) -> Result<Spool, Error> {
-        let floor = self.base.options.limits.free_bytes_min.saturating_add(16 * bytes.len() as u64);
-        if let Some(free) = self.state.engine.free_bytes_for(floor).filter(|free| *free < floor) {
-            return Err(Error::Request(
-                Code::DiskFull,
-                format!(
-                    "only {free} bytes are free for a temporary copy of the pages that the mount lacks; free disk space \
-                 on this node"
-                ),
-            ));
-        }
-        let failed =
-            |error| Error::internal(format!("cannot write the pages for a mount: {error}"));
-        let (name, mut file) = match spool {
-            Some(spool) => spool,
-            None => {
-                let name = self.reads.state.copier.new_file();
-                name.create().map(|file| (name, file)).map_err(failed)?
-            }
-        };
-        file.write_all(bytes).and_then(|()| file.flush()).map_err(failed)?;
-        Ok((name, file))
-    }
 }
-
-/// A scratch file, and its open handle.
-type Spool = (ScratchFile, rq_sqlite::PacedFile);
 
 fn read_error(error: PageReadError) -> Error {
     match error {

@@ -230,7 +230,7 @@ fn a_vacuum_is_refused_if_any_voter_lacks_the_space() {
         story.set_free_space(|it| if it == tight { 4 * MIB } else { 1 << 30 }).await;
         let Verdict::Refused(message) = story.send(leader, "VACUUM").await else { panic!() };
         let node = format!("node {} has", story.machines[tight].name);
-        assert!(message.contains(&node) && message.contains("rqctl shrink"), "{message}");
+        assert!(message.contains(&node) && message.contains("enlarge its disk"), "{message}");
         story.cut_off(tight);
         assert_eq!(story.send(leader, "VACUUM").await, Verdict::Done);
     });

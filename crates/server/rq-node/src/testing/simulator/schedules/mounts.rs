@@ -189,7 +189,11 @@ impl SimulatedMount {
                 .ok()?
             {
                 PageResponse::Memory(bytes) => bytes,
-                PageResponse::File(file) => std::fs::read(file.path()).unwrap(),
+                PageResponse::Stream(send) => {
+                    let mut bytes = Vec::new();
+                    send(&mut bytes).ok()?;
+                    bytes
+                }
             };
         }
         let mut stream = PageStreamReader::new(&bytes[..]).unwrap();

@@ -410,6 +410,24 @@ fn disk(reports: &Reports<'_>) -> Vec<Problem> {
             findings.push(Problem::new(what, advice).rated(Check::Disk, severity));
         }
     }
+    for (file_system, other_remedy) in [
+        (
+            "btrfs",
+            ". Or give the node a new, empty data directory after chattr +C, which turns off btrfs's checksums there",
+        ),
+        ("ZFS", ", or reserve that much in an empty dataset"),
+    ] {
+        let what = format!(
+            "deleting rows needs free space on {file_system}, so a purge may fail on a full disk"
+        );
+        let advice = format!(
+            "keep a file of random data as large as the database on that disk, to delete before a purge{other_remedy}"
+        );
+        let note = Problem::new(what, advice).rated(Check::Disk, Severity::Note);
+        let is_used =
+            |state: &MemberStatus| state.disk.copy_on_write.as_deref() == Some(file_system);
+        findings.extend(reports.finding(is_used, note));
+    }
     let least = reports.0.iter().filter_map(|(_, state)| state.free_bytes).min();
     findings.extend(least.map(|free| {
         passed(

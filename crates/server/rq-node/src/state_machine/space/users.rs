@@ -1,0 +1,92 @@
+//! Tells an operator what takes the space of a full disk, and how to get that space back.
+
+use rq_api::disk::{DiskUser, is_worth_shrinking};
+
+use super::allocated_bytes;
+use crate::state_machine::StateLayer;
+
+/// Smaller users are not named.
+const NAMED_BYTES_MIN: u64 = 1 << 20;
+/// A user that gives way by itself is named only if it has this fraction of the largest one's size.
+const NAMED_FRACTION: u64 = 10;
+
+impl StateLayer {
+    /// The largest users of the disk, largest first; empty unless the node is below its limit.
+    pub(crate) fn disk_users(&self, log_bytes: u64) -> Vec<DiskUser> {
+        let disk = self.space.gauge.last();
+        if !disk.is_below_limit() && !self.progress.is_unwritable() {
+            return Vec::new();
+        }
+
+        let database = self.database_user();
+        let undelivered = self.changes.undelivered_bytes();
+        let temporary = self.space.directories.iter().map(|path| allocated_bytes(path)).sum();
+        let own = database.bytes + disk.wal + self.changes.bytes();
+        let own = own + disk.history + log_bytes + temporary;
+        let used = self.space.gauge.total_bytes().unwrap_or(0).saturating_sub(disk.free);
+
+        let mut users = vec![
+            database,
+            DiskUser::new(
+                "other files, or the file system's own reserve",
+                used.saturating_sub(own),
+                "delete logs and old backups from that disk, keep archives and backups on another \
+                 one, or enlarge it",
+            ),
+            DiskUser::new(
+                "temporary files of backups, loads or snapshots",
+                temporary,
+                "wait until those have finished, or cancel them",
+            ),
+            DiskUser::new("the Raft log", log_bytes, "purge it now: rqctl snapshot"),
+            DiskUser::new(
+                "the history of writes",
+                disk.history,
+                "nothing is needed: it gives way as soon as that lets writes resume",
+            ),
+        ];
+        let largest = users.iter().map(|user| user.bytes).max().unwrap_or(0);
+        users.retain(|user| user.bytes >= largest / NAMED_FRACTION);
+
+        // These two keep growing during a purge, so they matter at any size.
+        users.push(self.wal_user(disk.wal));
+        users.push(DiskUser::new(
+            "changes that the webhook of -cdc-config has not received",
+            undelivered,
+            "bring the webhook back, because they are never deleted for space",
+        ));
+        users.retain(|user| user.bytes >= NAMED_BYTES_MIN);
+        users.sort_by_key(|user| std::cmp::Reverse(user.bytes));
+        users
+    }
+
+    fn database_user(&self) -> DiskUser {
+        let size = self.engine.readers.size().unwrap_or_default();
+        let remedy = if is_worth_shrinking(size.total - size.used, size.total) {
+            "return its free pages: rqctl shrink"
+        } else {
+            "delete rows with rqctl batch, and then run rqctl shrink"
+        };
+        DiskUser::new("the database", self.space.gauge.database_bytes(), remedy)
+    }
+
+    /// A node that is short of space empties its WAL every second, unless something prevents that.
+    fn wal_user(&self, bytes: u64) -> DiskUser {
+        if !self.engine.has_kept_wal() {
+            return DiskUser::default();
+        }
+        match self.engine.other_user() {
+            Some(process) => DiskUser::new(
+                &format!("the WAL, while process {process} has the database open"),
+                bytes,
+                "end that program's read transaction",
+            ),
+            None => DiskUser::new(
+                "the WAL, which a reader keeps",
+                bytes,
+                "end the backup, the long read or the open transaction: rqctl query list, rqctl \
+                 transaction list",
+            ),
+        }
+    }
+}
