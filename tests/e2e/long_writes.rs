@@ -396,3 +396,40 @@ fn a_handover_waits_for_the_holder_of_the_lock() {
     });
     assert_eq!(follower.value("SELECT count(*) FROM small"), 1);
 }
+
+#[test]
+fn a_write_that_a_node_only_replays_is_not_listed() {
+    let leader = Node::builder().flags(NO_STEP_LIMIT).start();
+    leader.execute(TABLES);
+    let mut replica = Node::builder()
+        .flags(NO_STEP_LIMIT)
+        .flags(["-node-id", "replica", "-raft-non-voter", "-join", leader.raft_addr()])
+        .start();
+    replica.stop();
+
+    // The write grows until it is long enough to be listed, however fast the machine is.
+    let mut rows = 1_000_000_u64;
+    loop {
+        let sql = format!(
+            "INSERT INTO big WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n LIMIT {rows}) SELECT count(*) FROM n"
+        );
+        let response = leader.post("/db/execute?timings", json!([sql]).to_string()).json();
+        if response["results"][0]["time"].as_f64().unwrap() > 2.0 {
+            break;
+        }
+        rows *= 2;
+    }
+
+    replica.launch_again();
+    wait_until("the replica has started", || replica.try_connect().is_ok());
+    let (count, written) = (
+        "/db/query?level=none&q=SELECT+count(*)+FROM+big",
+        leader.value("SELECT count(*) FROM big"),
+    );
+    wait_until("the replica has caught up", || {
+        let running = replica.get("/db/running");
+        assert!(!running.text().contains("INSERT"), "{}", running.text());
+        let response = replica.get(count);
+        response.status == 200 && response.json()["results"][0]["values"][0][0] == written
+    });
+}

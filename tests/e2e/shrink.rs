@@ -200,7 +200,7 @@ fn open_transactions_commit_after_steps() {
 #[test]
 fn a_job_waits_for_a_reader_of_the_old_pages_and_stops_at_ctrl_c() {
     let node = Node::builder().errors_expected().start();
-    let _desk = fill_and_purge(&node);
+    let desk = fill_and_purge(&node);
     let job = start_slow_job(&node);
     job.signal(Signal::INT);
     assert!(finish(job, 130).contains("To continue: rqctl"));
@@ -213,6 +213,9 @@ fn a_job_waits_for_a_reader_of_the_old_pages_and_stops_at_ctrl_c() {
     let job = start_job(node.http_addr(), &[]);
     wait_until("the job says why it waits", || job.stderr().concat().contains("a long read"));
     assert_eq!(digest(), rows);
+    // A second run has nothing to move, and must not succeed while the file is large.
+    let output = desk.expect("rqctl shrink --yes --timeout 3s", 124, "still not truncated");
+    assert!(output.contains("This waits until the file is truncated"), "{output}");
     drop(reader);
     finish(job, 0);
     assert!(file_bytes(&node) < 2_000_000);

@@ -41,7 +41,8 @@ pub(crate) fn suites() -> Vec<Suite> {
     isolated_suites![
         a_delete_that_does_not_fit_fails_and_runs_in_batches,
         a_request_that_does_not_fit_has_an_error_in_its_results,
-        a_vacuum_needs_the_space_on_every_voter,
+        a_vacuum_needs_the_space_on_every_member,
+        a_drain_warns_if_a_majority_would_need_a_full_voter,
         a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again,
         the_runbook_frees_disks_that_the_application_has_filled,
         status_names_the_cancel_when_another_program_takes_the_space,
@@ -149,16 +150,44 @@ fn a_request_that_does_not_fit_has_an_error_in_its_results() {
     cluster.await_write_on_every_node();
 }
 
-fn a_vacuum_needs_the_space_on_every_voter() {
+fn a_vacuum_needs_the_space_on_every_member() {
     let cluster = SmallCluster::start("4MiB");
     cluster.leave_free(2, 30 * MB);
-    let refusal = cluster.write("VACUUM");
-    let text = refusal.text();
-    assert!(
-        refusal.status == 507 && text.contains("node n3") && text.contains("rqctl shrink"),
-        "{text}"
-    );
+    let assert_refusal = |remedy| {
+        let refusal = cluster.write("VACUUM");
+        let text = refusal.text();
+        assert!(
+            refusal.status == 507 && text.contains("node n3") && text.contains(remedy),
+            "{text}"
+        );
+    };
+    assert_refusal("enlarge its disk");
+
+    cluster.desk.ok("rqctl node demote n3 --yes --confirm n3");
+    cluster.desk.ok("rqctl batch 'DELETE FROM events WHERE id < 20000' --yes");
+    assert_refusal("rqctl shrink returns");
     cluster.await_write_on_every_node();
+}
+
+fn a_drain_warns_if_a_majority_would_need_a_full_voter() {
+    let cluster = SmallCluster::start("32MiB");
+    let drain =
+        |node| cluster.desk.expect(&format!("rqctl node drain {node}"), 0, "can be stopped");
+    let warning = "writes will be refused while node";
+    assert!(!drain("n2").contains(warning));
+    cluster.leave_free(2, 10 * MB);
+    wait_until("n3 is below its limit", || {
+        cluster.desk.run("rqctl status").1.contains("node n3 uses")
+    });
+    assert!(drain("n2").contains(warning));
+    assert!(!drain("n3").contains(warning));
+
+    // The leader can be drained even if no other voter is above its limit.
+    cluster.leave_free(1, 10 * MB);
+    wait_until("n2 is below its limit", || {
+        cluster.desk.run("rqctl status").1.contains("node n2 uses")
+    });
+    assert!(drain("n1 --hold 10m --yes").contains(warning));
 }
 
 fn a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again() {
@@ -187,7 +216,7 @@ fn a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again() {
 }
 
 /// The commands of the runbook `full-disk` without its practice section.
-fn runbook_commands() -> Vec<String> {
+pub(crate) fn runbook_commands() -> Vec<String> {
     let text = read("man/runbooks/full-disk.md");
     let (steps, _) = text.split_once("\n## Practice").unwrap();
     let lines = blocks(steps, "console").into_iter().flatten();

@@ -14,7 +14,7 @@ use rq_tests::{Node, NodeBuilder, Response};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::Suite;
+use crate::{Suite, desk::Desk};
 
 /// The size of the file system.
 const SIZE: u64 = 256 << 20;
@@ -37,6 +37,16 @@ pub(crate) fn suites() -> Vec<Suite> {
             run: below_the_minimum_free_space,
         },
         Suite { name: "full_disk::the_history_survives", need: need_mount, run: history_survives },
+        Suite {
+            name: "full_disk::an_idle_reader_stops_no_write",
+            need: need_mount,
+            run: idle_reader,
+        },
+        Suite {
+            name: "full_disk::an_outside_reader_is_named",
+            need: need_mount,
+            run: outside_reader,
+        },
         Suite { name: "full_disk::no_byte_left", need: need_mount, run: no_byte_left },
         Suite { name: "full_disk::filled_by_its_own_writes", need: need_mount, run: own_writes },
         Suite {
@@ -529,4 +539,43 @@ fn history_survives() {
     rq_tests::wait_until("writes resume", || status() == 200);
     let undo = json!({ "writes": { "ids": [mistake.header("x-rq-write")] } });
     assert_eq!(node.post("/db/undo", undo.to_string()).json()["outcome"], "done");
+}
+
+/// Opens a session that reads a table in a transaction, and then stays idle.
+pub(crate) fn begin_idle_read(node: &Node, table: &str) {
+    let statements = ["BEGIN".to_owned(), format!("SELECT count(*) FROM {table}")];
+    let requests = statements.map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    let response = node.post("/v2/pipeline", json!({ "requests": requests }).to_string());
+    assert!(response.json()["baton"].is_string(), "{response:?}");
+}
+
+/// Adds 2 MB to the WAL, and nothing to the database.
+const REWRITE: &str = r#"["REPLACE INTO t (rowid, pad) VALUES (1, randomblob(2000000))"]"#;
+
+fn idle_reader() {
+    let disk = Disk::mount().unwrap();
+    let node = disk.node(&[]);
+    node.execute(REWRITE);
+    begin_idle_read(&node, "t");
+    for _ in 0..200 {
+        node.execute(REWRITE);
+    }
+}
+
+/// The node cannot cancel the read of another program, so that WAL does not count as free.
+fn outside_reader() {
+    let disk = Disk::mount().unwrap();
+    let node = disk.node(&[]);
+    node.execute(REWRITE);
+    let reader = rusqlite::Connection::open(node.directory().join("db.sqlite")).unwrap();
+    reader.execute_batch("BEGIN; SELECT count(*) FROM t").unwrap();
+    rq_tests::wait_until("writes are refused", || node.post("/db/execute", REWRITE).status == 507);
+
+    let mut desk = Desk::new();
+    desk.connect(&node);
+    let user = format!("for the WAL, while process {} has the database open", std::process::id());
+    rq_tests::wait_until("status names the process", || desk.run("rqctl status").1.contains(&user));
+    node.execute(r#"["DELETE FROM t"]"#);
+    reader.execute_batch("COMMIT").unwrap();
+    Rows::default().until_accepted(&node);
 }

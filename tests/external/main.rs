@@ -70,7 +70,9 @@ mod sql_equal;
 mod full_disk;
 
 /// A cluster on small disks.
+mod full_btrfs;
 mod full_cluster;
+mod full_runbook;
 
 /// A container with little memory.
 mod small_memory;
@@ -160,7 +162,9 @@ fn main() -> ExitCode {
         chinook::suites(),
         sql_equal::suites(),
         full_disk::suites(),
+        full_btrfs::suites(),
         full_cluster::suites(),
+        full_runbook::suites(),
         small_memory::suites(),
         https::suites(),
         tls_matrix::suites(),

@@ -250,6 +250,9 @@ pub(super) fn a_shrink_reaches_open_connections() {
     snapshot.execute_batch("BEGIN").unwrap();
     assert_eq!(number(&snapshot, "SELECT count(*) FROM late"), 0);
     let (hosts, mut commits) = (hosts(&node), 0);
+    let mut desk = crate::desk::Desk::new();
+    desk.connect(&node);
+    desk.expect("rqctl shrink --dry-run", 0, "use BEGIN IMMEDIATE");
     std::thread::scope(|scope| {
         let job = scope.spawn(|| rqctl(&hosts, &["shrink", "--yes", "--max-pages=4"]).unwrap());
         while !job.is_finished() {

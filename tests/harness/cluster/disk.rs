@@ -48,13 +48,25 @@ impl Disk {
     /// # Errors
     /// A command is missing, or the user may not mount.
     pub fn create(bytes: u64) -> Result<Self, String> {
+        Self::format(bytes, "mkfs.ext4", &["-q", "-F", "-m", "0"])
+    }
+
+    /// Like [`Self::create`], with btrfs instead of ext4.
+    ///
+    /// # Errors
+    /// A command is missing, the kernel lacks btrfs, or the user may not mount.
+    pub fn create_btrfs(bytes: u64) -> Result<Self, String> {
+        Self::format(bytes, "mkfs.btrfs", &["-q", "--metadata", "single"])
+    }
+
+    fn format(bytes: u64, program: &str, options: &[&str]) -> Result<Self, String> {
         let place = TempDir::with_prefix("rq-disk-").map_err(|error| error.to_string())?;
         let image = place.path().join("image");
         let file = File::create(&image).map_err(|error| error.to_string())?;
         file.set_len(bytes).map_err(|error| error.to_string())?;
         let mount = place.path().join("mount");
         fs::create_dir(&mount).map_err(|error| error.to_string())?;
-        run("mkfs.ext4", &["-q", "-F", "-m", "0", &text(&image)])?;
+        run(program, &[options, &[&text(&image)]].concat())?;
         run("mount", &["-o", "loop,noatime", &text(&image), &text(&mount)])?;
         let watchdog = start_watchdog(&mount).map_err(|error| {
             // The watchdog's error is the one to report, even if unmounting fails too.
@@ -81,6 +93,21 @@ impl Disk {
                 break;
             }
         }
+    }
+
+    /// Like [`Self::fill`], but only approximately, and without writing the data.
+    pub fn allocate_all_but(&self, left: u64) {
+        // btrfs reports new data only after a sync.
+        self.sync();
+        let filled = self.filler().metadata().map_or(0, |file| file.len());
+        let length = filled + self.free().saturating_sub(left).max(1);
+        run("fallocate", &["--length", &length.to_string(), &text(&self.filler())]).expect("space");
+        self.sync();
+    }
+
+    /// Writes everything back, so that the reported free space is current.
+    pub fn sync(&self) {
+        run("sync", &["--file-system", &text(&self.path())]).expect("a mounted file system");
     }
 
     /// Frees the space that [`Disk::fill`] took.
