@@ -68,7 +68,8 @@ fn take_last_byte(is_index_foreign: bool) {
             disk.fill(0);
         }
         for (target, body) in [("/db/query", r#"["SELECT count(*) FROM t"]"#), ("/snapshot", "")] {
-            scope.spawn(|| node.post(target, body));
+            let node = &node;
+            scope.spawn(move || node.post(target, body));
         }
         thread::sleep(Duration::from_secs(8));
         disk.release();

@@ -81,8 +81,9 @@ fn seeded_features(default_seed: u64) -> Vec<Feature> {
 /// Starts the only voter. On btrfs, it first follows the advice of `doctor`.
 fn start_voter(file_system: FileSystem, disk: &Disk, flags: &[String], desk: &mut Desk) -> Node {
     let directory = disk.path().join("data");
-    let start =
-        |flags| Node::builder().directory(&directory).flags(flags).errors_expected().start();
+    let start = |flags: &[String]| {
+        Node::builder().directory(&directory).flags(flags).errors_expected().start()
+    };
     if file_system == FileSystem::Btrfs {
         let mut node = start(&[]);
         desk.connect(&node);
