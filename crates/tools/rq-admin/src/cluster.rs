@@ -22,6 +22,7 @@ const LONG_WRITE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 ///
 /// # Errors
 /// No host responds.
+#[crate::boxed(?Send)]
 pub async fn survey(client: &Client) -> Result<Cluster, Failure> {
     Cluster::survey(client).await
 }

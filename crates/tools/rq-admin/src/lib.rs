@@ -26,5 +26,8 @@ pub mod statistics;
 pub mod store_timeout;
 pub mod unit_file;
 
+/// Makes an `async fn` return a boxed future. Every public one needs this, because its body would
+/// otherwise be compiled again in each program that awaits it.
+use async_recursion::async_recursion as boxed;
 pub use context::{Context, ShellSession};
 pub use rq_text::{command_line, counted};

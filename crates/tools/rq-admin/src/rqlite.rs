@@ -17,6 +17,7 @@ pub struct RqliteNode {
 
 impl RqliteNode {
     /// Queries the client's preferred host. Returns `None` if it runs rq, or does not respond.
+    #[crate::boxed(?Send)]
     pub async fn probe(client: &Client) -> Option<Self> {
         let probing = async {
             let mut response = client.send(Request::get(paths::STATUS)).await.ok()?;

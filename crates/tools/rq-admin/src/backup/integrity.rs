@@ -109,6 +109,7 @@ pub(crate) fn scratch() -> Result<ScratchDirectory, Failure> {
 ///
 /// # Errors
 /// It is damaged, or cannot be read.
+#[crate::boxed(?Send)]
 pub async fn check_integrity(database: &Path, shown: ProgressMode) -> Result<(), Failure> {
     let _progress = Progress::begin("checking", None, shown);
     let path = database.to_owned();

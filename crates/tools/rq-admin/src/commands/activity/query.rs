@@ -23,6 +23,7 @@ use crate::{
 const TABLE_STATEMENTS: usize = 20;
 
 /// `query`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, command: &Query) -> Result<(), Failure> {
     let client = context.client()?;
     let cluster = Cluster::list(&client).await?.require_members()?;

@@ -76,6 +76,7 @@ pub struct Operation {
 
 impl Sample {
     /// Queries all members. Fails only if no host responds.
+    #[crate::boxed(?Send)]
     pub async fn take(client: &Client) -> Result<Self, Failure> {
         let (cluster, verdict) = status::collect(client).await?;
         let (traffic, statements, running, open) = tokio::join!(
@@ -122,6 +123,7 @@ impl Traffic {
 
 impl Operation {
     /// Cancels the read or the write, or rolls the transaction back.
+    #[crate::boxed(?Send)]
     pub async fn cancel(&self) -> Result<(), Failure> {
         query::delete(&self.member, &self.path).await
     }

@@ -87,6 +87,7 @@ pub fn cells(counts: &StatementCounts) -> Vec<String> {
 }
 
 /// Returns the indented lines of the plan of the first statement, without running it. All parameters are NULL.
+#[crate::boxed(?Send)]
 pub async fn plan(client: &Client, sql: &str) -> Result<Vec<String>, Failure> {
     let first = tokens(sql).take_while(|token| token.kind != TokenKind::Semicolon);
     let parts: Vec<_> = first

@@ -26,6 +26,7 @@ pub(crate) async fn history(client: &Client) -> Option<History> {
 }
 
 /// Compares a stopped node with its archive. Returns the archive's URL too.
+#[crate::boxed(?Send)]
 pub async fn with_directory(
     context: &Context,
     directory: &Path,

@@ -19,6 +19,7 @@ use self::{store::list, tree::Archives};
 use crate::{Context, cli};
 
 /// `archive`. Returns the exit code, which is that of the command under `archive watch`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, command: cli::Archive) -> Result<u8, Failure> {
     use cli::Archive as Command;
     let result = match command {

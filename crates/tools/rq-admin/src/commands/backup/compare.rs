@@ -32,6 +32,7 @@ impl ReferenceBackup {
     ///
     /// # Errors
     /// The given location cannot be read, or has no backup with a known log position.
+    #[crate::boxed(?Send)]
     pub async fn find(context: &Context, given: Option<&Path>) -> Result<Option<Self>, Failure> {
         if let Some(location) = given {
             return Box::pin(Self::within(&context.locate(location))).await.map(Some);

@@ -60,6 +60,7 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
 const NODE_CHECK_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// `backup create`.
+#[crate::boxed(?Send)]
 pub async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failure> {
     let destination = context.locate(&args.destination);
     let location = destination.display().to_string();
@@ -450,6 +451,7 @@ async fn check_dump(context: &Context, file: &Path) -> Result<(), Failure> {
 ///
 /// # Errors
 /// A table does not exist.
+#[crate::boxed(?Send)]
 pub async fn find_tables(client: &Client, wanted: &[String]) -> Result<Vec<String>, Failure> {
     if wanted.is_empty() {
         return Ok(Vec::new());

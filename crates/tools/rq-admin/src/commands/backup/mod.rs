@@ -27,6 +27,7 @@ use crate::{
 };
 
 /// `backup`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, command: &Backup) -> Result<(), Failure> {
     match command {
         Backup::Create(args) => create(context, args).await,

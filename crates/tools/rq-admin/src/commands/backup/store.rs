@@ -15,6 +15,7 @@ use crate::{
 };
 
 /// `store`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, Store::Check { url }: &Store) -> Result<(), Failure> {
     let url = location(context, url.as_deref()).await?;
     let store = BlobStore::open(&url).map_err(|error| cloud::invalid(&url, &error))?;

@@ -45,6 +45,7 @@ const GAUGES: [(&str, &str); 3] = [
 ];
 
 /// `batch`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, args: &Batch) -> Result<(), Failure> {
     let sql = source::statement(context, args);
     let table =

@@ -43,6 +43,7 @@ struct Side {
 }
 
 /// `diff`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, args: &Diff) -> Result<(), Failure> {
     let format = context.global.output;
     if args.sql && format != Format::Table {

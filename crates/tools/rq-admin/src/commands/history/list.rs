@@ -26,6 +26,7 @@ const TABLE_WRITES: usize = 50;
 const WRITES_MAX: usize = 100_000;
 
 /// `history`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, args: &History) -> Result<(), Failure> {
     match args.command {
         Some(HistoryCommand::Show { id, rows }) => show(context, &args.list, id, rows).await,
@@ -35,6 +36,7 @@ pub async fn run(context: &Context, args: &History) -> Result<(), Failure> {
 }
 
 /// `history` without a subcommand.
+#[crate::boxed(?Send)]
 pub async fn list(context: &Context, args: &HistoryList) -> Result<(), Failure> {
     let client = context.client()?;
     let limit = match args.limit {

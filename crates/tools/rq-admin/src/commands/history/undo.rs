@@ -58,6 +58,7 @@ impl From<Failure> for UndoFailure {
 }
 
 /// `undo`. Returns the outcome, which is `Planned` after a dry run.
+#[crate::boxed(?Send)]
 pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, UndoFailure> {
     let mut request = first_request(context, args)?;
     let directory =

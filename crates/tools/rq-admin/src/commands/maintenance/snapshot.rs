@@ -21,6 +21,7 @@ async fn client(context: &Context, node: Option<&str>) -> Result<Client, Failure
 }
 
 /// `snapshot create`.
+#[crate::boxed(?Send)]
 pub async fn create(context: &Context, node: Option<&str>) -> Result<(), Failure> {
     let client = client(context, node).await?;
     let host = client.preferred_host();
@@ -39,6 +40,7 @@ pub async fn create(context: &Context, node: Option<&str>) -> Result<(), Failure
 }
 
 /// `snapshot reap`.
+#[crate::boxed(?Send)]
 pub async fn reap(context: &Context, node: Option<&str>) -> Result<(), Failure> {
     let client = client(context, node).await?;
     let change = format!("This removes the old snapshots of {}", client.preferred_host());

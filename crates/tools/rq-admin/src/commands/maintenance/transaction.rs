@@ -31,6 +31,7 @@ const SQL_CHARACTERS: usize = 60;
 type Listing = MemberReport<OpenTransactions>;
 
 /// `transaction`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, command: &Transaction) -> Result<(), Failure> {
     let client = context.client()?;
     let cluster = Cluster::list(&client).await?.require_members()?;

@@ -27,6 +27,7 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// `leader`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, command: &cli::Leader) -> Result<(), Failure> {
     let client = context.client()?;
     let target = match command {

@@ -32,6 +32,7 @@ const STATE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// `node`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, command: &Node) -> Result<(), Failure> {
     let client = context.client()?;
     match command {

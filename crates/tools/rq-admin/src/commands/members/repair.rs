@@ -15,6 +15,7 @@ use crate::{
 };
 
 /// `recover skip`. One node is enough: the others follow it.
+#[crate::boxed(?Send)]
 pub async fn skip(context: &Context, index: u64) -> Result<(), Failure> {
     let client = context.client()?;
     let change = format!(
@@ -39,6 +40,7 @@ pub async fn skip(context: &Context, index: u64) -> Result<(), Failure> {
 }
 
 /// `recover apply`. One node is enough: the others copy its database.
+#[crate::boxed(?Send)]
 pub async fn apply(context: &Context, index: u64) -> Result<(), Failure> {
     let client = context.client()?;
     let change = format!(
@@ -83,6 +85,7 @@ async fn on_stopped_node(
 }
 
 /// `recover repair`.
+#[crate::boxed(?Send)]
 pub async fn repair(context: &Context, from: &str) -> Result<(), Failure> {
     let client = context.client()?;
     let cluster = Cluster::list(&client).await?;

@@ -28,6 +28,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const SECRETS: [&str; 6] = ["password", "passwd", "secret", "token", "credential", "access_key"];
 
 /// `diag bundle`.
+#[crate::boxed(?Send)]
 pub async fn bundle(context: &Context, path: &Path, force: bool) -> Result<(), Failure> {
     let change = format!("This writes diagnostics from all nodes to {}", path.display());
     if !context.agree(&change, None, &[])? {

@@ -23,6 +23,7 @@ use crate::{
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// `health`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, args: &cli::Health) -> Result<(), Failure> {
     let limit = if args.sync { context.timeout_or(None, SYNC_TIMEOUT) } else { MEMBER_TIMEOUT };
     // A node sends nothing while it catches up.

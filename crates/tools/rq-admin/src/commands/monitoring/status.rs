@@ -33,6 +33,7 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 const SHOWN_FREE_PAGE_BYTES: u64 = 1_000_000;
 
 /// `status`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, args: &Status) -> Result<(), Failure> {
     let client = context.client()?;
     if !args.watch {

@@ -39,6 +39,7 @@ struct HostCertificates {
 
 /// `tls show`. Inspects each member. If the members cannot be listed, for example because a certificate has expired,
 /// inspects the configured hosts.
+#[crate::boxed(?Send)]
 pub async fn show(context: &Context, min_days: u32) -> Result<(), Failure> {
     let client = context.client()?;
     let (mut hosts_certificates, internode) = match Cluster::survey(&client).await {

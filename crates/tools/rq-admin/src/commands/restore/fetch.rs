@@ -17,6 +17,7 @@ use crate::{
 ///
 /// # Errors
 /// The source does not exist, or cannot be read.
+#[crate::boxed(?Send)]
 pub async fn fetch_database(
     context: &Context,
     from: Option<&Path>,

@@ -44,6 +44,7 @@ use crate::{
 type RowCounts = (Option<Option<u64>>, Option<Option<u64>>);
 
 /// `restore plan`.
+#[crate::boxed(?Send)]
 pub async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
     let from = &RestoreFrom { source: context.locate(&from.source), ..from.clone() };
     if Box::pin(tree_restore::run(context, from, true)).await?

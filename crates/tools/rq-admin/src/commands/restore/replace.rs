@@ -58,6 +58,7 @@ struct ReplaceOptions {
 }
 
 /// `restore run`: boots a single node, and loads into a larger cluster.
+#[crate::boxed(?Send)]
 pub async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
     let from = &RestoreFrom { source: context.locate(&from.source), ..from.clone() };
     if Box::pin(tree_restore::run(context, from, false)).await?
@@ -81,6 +82,7 @@ pub async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failur
 }
 
 /// `boot`.
+#[crate::boxed(?Send)]
 pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
     let path = context.locate(&args.file);
     let source = RestoreSource::choose(context, &path, args.at.as_ref(), false).await?;
@@ -109,6 +111,7 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
 }
 
 /// `load`.
+#[crate::boxed(?Send)]
 pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
     if rows::is_rows(path) {
         let message = format!(

@@ -61,6 +61,7 @@ pub(super) fn is_rows(path: &Path) -> bool {
 }
 
 /// `load --table`.
+#[crate::boxed(?Send)]
 pub async fn load(
     context: &Context,
     path: &Path,

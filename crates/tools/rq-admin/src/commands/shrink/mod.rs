@@ -36,6 +36,7 @@ const GAUGES: [(&str, &str); 4] = [
 ];
 
 /// `shrink`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, args: &Shrink) -> Result<(), Failure> {
     let profile = context.profile_name().unwrap_or_else(|| "default".to_owned());
     let job = cron::Job {

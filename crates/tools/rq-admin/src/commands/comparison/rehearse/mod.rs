@@ -46,6 +46,7 @@ use crate::{
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// `rehearse`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     if args.rows {
         rows::check_format(context)?;

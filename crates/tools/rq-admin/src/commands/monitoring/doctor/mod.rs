@@ -27,6 +27,7 @@ use crate::{
 ///
 /// # Errors
 /// The cluster cannot be reached, or a finding is at least as severe as `--fail-on`.
+#[crate::boxed(?Send)]
 pub async fn run(context: &Context, args: &Doctor) -> Result<(), Failure> {
     let client = context.client()?;
     // A backup taken after the status would seem to be ahead of the cluster.

@@ -350,6 +350,7 @@ impl UndoPlan {
     ///
     /// # Errors
     /// Neither a restore point nor a backup could be kept.
+    #[crate::boxed(?Send)]
     pub async fn keep(
         self,
         context: &Context,

@@ -64,6 +64,7 @@ impl SavedData {
     ///
     /// # Errors
     /// The error of the replacement, with the undo if its outcome is unknown.
+    #[crate::boxed(?Send)]
     pub async fn conclude(
         saved: Option<Self>,
         context: &Context,

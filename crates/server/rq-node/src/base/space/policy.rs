@@ -1,0 +1,309 @@
+//! Decides how much of the disk each user may take. Every function here is pure.
+
+/// With less free space than this, a node refuses growth whatever its limit, so that there is always
+/// space for a `DELETE`.
+pub(crate) const GROWTH_BYTES_MIN: u64 = 2 << 20;
+/// With less free space than this, not even the smallest budget fits.
+pub(crate) const DELETION_BYTES_MIN: u64 = 512 << 10;
+/// Less space than this is not worth a checkpoint, and does not count as free.
+pub(crate) const RELEASE_BYTES_MIN: u64 = 256 << 10;
+
+/// A checkpoint runs when the WAL is larger than this.
+pub(crate) const CHECKPOINT_WAL_BYTES: u64 = 16 << 20;
+/// No checkpoint is due for a WAL smaller than this, however full the disk is.
+const CHECKPOINT_WAL_BYTES_MIN: u64 = 64 << 10;
+/// The WAL may always grow by this much during a backup, so that an election does not cancel that.
+const BACKUP_WAL_GROWTH_MIN: u64 = 1 << 20;
+
+/// An upload stops at most this far above the limit.
+const UPLOAD_MARGIN_BYTES_MAX: u64 = 32 << 20;
+/// A smaller upload cannot be told from the other causes of a fall in the free space.
+const OBSERVABLE_UPLOAD_BYTES: u64 = 4 << 20;
+
+/// The state of a node's disk, in bytes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Disk {
+    /// The free space; `u64::MAX` if that is unknown.
+    pub(crate) free: u64,
+    /// `-limit-free-space`.
+    pub(crate) limit: u64,
+    /// What a cluster of directories keeps free beyond the limit; 0 in a SQL cluster.
+    pub(crate) directory_reserve: u64,
+    /// What emptying the WAL would return, including the end of a file that a shrink has cut off.
+    pub(crate) wal: u64,
+    /// Whether the WAL has stayed although the node has cancelled its own reads.
+    pub(crate) is_wal_held: bool,
+    /// The size of the history.
+    pub(crate) history: u64,
+}
+
+/// What a file of a known size is needed for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Claim {
+    /// A copy that only saves reading from the live database: for a backup, or for a mount.
+    OptionalCopy,
+    /// A file that is being loaded, a restore test, or the evidence of a repair.
+    TemporaryFile,
+    /// Changes that wait for the archive. They may use the reserve of directories.
+    ArchiveFile,
+    /// A log entry that holds rows or pages, which then go into the WAL and the database file too.
+    Entry,
+    /// A database from another member. It may use all space, because the node is useless without it.
+    Snapshot,
+}
+
+impl Claim {
+    /// Whether the history gives up its space for this claim.
+    pub(crate) fn displaces_history(self) -> bool {
+        matches!(self, Self::TemporaryFile | Self::ArchiveFile | Self::Entry)
+    }
+}
+
+/// A claim does not fit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{} MB are needed beside the node's reserve of {} MB, but {} MB are free; add disk space",
+    .needed.div_ceil(1_000_000), .reserve / 1_000_000, .free / 1_000_000
+)]
+pub struct SpaceShortage {
+    pub(crate) needed: u64,
+    pub(crate) reserve: u64,
+    pub(crate) free: u64,
+}
+
+impl SpaceShortage {
+    /// The free space with which the claim would fit.
+    pub(crate) fn required(self) -> u64 {
+        self.needed.saturating_add(self.reserve)
+    }
+}
+
+/// How far the node goes to empty its WAL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WalRelease {
+    /// The file keeps its space for later writes.
+    Keep,
+    /// The file is truncated if no read uses it.
+    IfUnused,
+    /// The WAL is what keeps the node below its limit, so the reads that use it are cancelled.
+    CancelReads,
+}
+
+/// An upload to a directory, before its next part is written.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Upload {
+    /// The node's disk when the upload began.
+    pub(crate) start: Disk,
+    pub(crate) written: u64,
+    pub(crate) next: u64,
+    /// Whether the directory reports the same free space as the data directory, to the byte.
+    pub(crate) reports_same_space: bool,
+}
+
+impl Disk {
+    /// The free space that temporary files must leave.
+    pub(crate) fn reserve(self) -> u64 {
+        self.limit.saturating_add(self.directory_reserve)
+    }
+
+    /// The free space, plus what the node would give up for a write.
+    pub(crate) fn available(self) -> u64 {
+        let is_releasable = !self.is_wal_held && self.wal >= RELEASE_BYTES_MIN;
+        let wal = if is_releasable { self.wal } else { 0 };
+        self.free.saturating_add(self.history).saturating_add(wal)
+    }
+
+    /// Whether the node is below its limit, although it has given up what it can.
+    pub(crate) fn is_below_limit(self) -> bool {
+        self.available() < self.limit
+    }
+
+    /// Checks that a claim fits into the free space.
+    pub(crate) fn admit(self, claim: Claim, bytes: u64) -> Result<(), SpaceShortage> {
+        let (needed, reserve, free) = match claim {
+            Claim::OptionalCopy | Claim::TemporaryFile => (bytes, self.reserve(), self.free),
+            Claim::ArchiveFile => (bytes, self.limit, self.free),
+            Claim::Entry => (bytes.saturating_mul(3), self.limit, self.available()),
+            Claim::Snapshot => (bytes, 0, self.free),
+        };
+        let shortage = SpaceShortage { needed, reserve, free };
+        if free < shortage.required() { Err(shortage) } else { Ok(()) }
+    }
+
+    /// Checks that the next part of an upload leaves the node above its limit, or goes to another disk.
+    pub(crate) fn admit_upload(self, upload: Upload) -> Result<(), SpaceShortage> {
+        let Upload { start, written, next, reports_same_space } = upload;
+        let beside_database =
+            |disk: Self| disk.free.saturating_add(disk.wal).saturating_add(disk.history);
+        let fall = beside_database(start).saturating_sub(beside_database(self));
+
+        // Device numbers prove nothing, because subvolumes and datasets share a disk.
+        let free = if reports_same_space {
+            // btrfs and ZFS report new data only seconds later.
+            self.free.min(start.free.saturating_sub(written))
+        } else if written >= OBSERVABLE_UPLOAD_BYTES && fall >= written / 2 {
+            self.free
+        } else {
+            return Ok(());
+        };
+
+        let margin = (self.growth_floor() / 2).min(UPLOAD_MARGIN_BYTES_MAX);
+        let reserve = self.growth_floor().saturating_add(margin);
+        let shortage = SpaceShortage { needed: next, reserve, free };
+        if free < shortage.required() { Err(shortage) } else { Ok(()) }
+    }
+
+    /// The size at which the WAL is checkpointed. It is smaller on a nearly full disk.
+    pub(crate) fn checkpoint_threshold(self) -> u64 {
+        let affordable = self.free.saturating_add(self.wal) / 8;
+        affordable.clamp(CHECKPOINT_WAL_BYTES_MIN, CHECKPOINT_WAL_BYTES)
+    }
+
+    /// Whether the node empties a WAL file of this size.
+    pub(crate) fn wal_release(self, file_bytes: u64) -> WalRelease {
+        let without_wal = self.free.saturating_add(self.history);
+        let floor = self.growth_floor();
+        let is_missing = without_wal < floor && floor <= without_wal.saturating_add(self.wal);
+        if is_missing && self.wal >= RELEASE_BYTES_MIN {
+            return WalRelease::CancelReads;
+        }
+
+        let threshold = self.checkpoint_threshold();
+        let crowds_disk = threshold < CHECKPOINT_WAL_BYTES && file_bytes > 2 * threshold;
+        if file_bytes >= RELEASE_BYTES_MIN && (self.free < self.limit || crowds_disk) {
+            WalRelease::IfUnused
+        } else {
+            WalRelease::Keep
+        }
+    }
+
+    /// The size of the WAL at which a reader of the whole database is cancelled, if it starts at
+    /// `wal_bytes`: when the WAL has used half of the remaining space, or half of its own limit.
+    pub(crate) fn wal_limit_of_backup(self, wal_bytes: u64, wal_bytes_max: u64) -> u64 {
+        // Above the limit, leave space for writes. Below it, the node accepts few anyway.
+        let usable = self.free.checked_sub(self.limit).unwrap_or(self.free);
+        let limit = wal_bytes.saturating_add(usable / 2).min(wal_bytes_max / 2);
+        limit.max(wal_bytes + BACKUP_WAL_GROWTH_MIN)
+    }
+
+    /// The size above which the log is purged early. The reserve of directories covers their log.
+    pub(crate) fn log_allowance(self) -> u64 {
+        if self.directory_reserve > 0 { u64::MAX } else { self.free / 3 }
+    }
+
+    /// The size that a history of `used` bytes may have: as much as it leaves free above the limit.
+    /// `None` if the node would be below its limit even without the history.
+    pub(crate) fn history_allowance(self, used: u64) -> Option<u64> {
+        let spare = self.free.saturating_add(used).saturating_sub(self.limit);
+        if spare == 0 { None } else { Some(spare / 2) }
+    }
+
+    /// The size that change records of `used` bytes may have, as far as no delivery needs them.
+    pub(crate) fn record_allowance(self, used: u64) -> u64 {
+        let space = self.free.saturating_add(used);
+        // Even below the limit, a subscriber must be able to follow a purge.
+        (space.saturating_sub(self.limit) / 4).max(space / 16)
+    }
+
+    /// Whether a change record of `bytes` fits beside those that wait for their delivery.
+    /// `queue_max` is `-limit-changes-bytes`.
+    pub(crate) fn admits_record(self, bytes: u64, undelivered: u64, queue_max: u64) -> bool {
+        // The entry is not committed yet, and its budget may take most of the free space.
+        let share = self.free / 4;
+        let queue = undelivered.saturating_add(bytes);
+        if queue <= share {
+            return true;
+        }
+        // A long queue grows until writes are refused, but leaves half of the limit to a purge.
+        let leaves_space = self.free.saturating_sub(bytes) >= self.growth_floor() / 2;
+        bytes <= share && leaves_space && queue <= queue_max.max(self.free)
+    }
+
+    fn growth_floor(self) -> u64 {
+        self.limit.max(GROWTH_BYTES_MIN)
+    }
+}
+
+/// The space that a load needs on a member. Its chunks may be in the log, and beside the database.
+pub(crate) fn bytes_for_load(file_bytes: u64) -> u64 {
+    file_bytes.saturating_mul(2)
+}
+
+/// The most space that a VACUUM needs on a member. It writes the content of the pages in use to a
+/// temporary file, and then to the WAL.
+pub(crate) fn bytes_for_vacuum(used_bytes: u64) -> u64 {
+    used_bytes.saturating_mul(2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    /// A disk with the default limit, and these sizes in MiB.
+    fn disk(free: u64, wal: u64, history: u64) -> Disk {
+        let [free, wal, history] = [free, wal, history].map(|size| size * MIB);
+        Disk { free, wal, history, limit: 64 * MIB, ..Disk::default() }
+    }
+
+    #[test]
+    fn reads_are_cancelled_only_if_their_wal_is_what_is_missing() {
+        for (disk, is_below_limit, release) in [
+            (disk(500, 100, 0), false, WalRelease::Keep),
+            (disk(60, 100, 0), false, WalRelease::CancelReads),
+            (disk(60, 100, 10), false, WalRelease::IfUnused),
+            (disk(30, 20, 0), true, WalRelease::IfUnused),
+            (Disk { is_wal_held: true, ..disk(60, 100, 0) }, true, WalRelease::CancelReads),
+        ] {
+            let found = (disk.is_below_limit(), disk.wal_release(disk.wal));
+            assert_eq!(found, (is_below_limit, release), "{disk:?}");
+        }
+    }
+
+    #[test]
+    fn the_claims_give_way_in_order() {
+        let fitting = |disk: Disk| {
+            use Claim::{ArchiveFile, Entry, OptionalCopy, Snapshot, TemporaryFile};
+            let claims = [OptionalCopy, TemporaryFile, ArchiveFile, Entry, Snapshot];
+            claims.map(|claim| disk.admit(claim, 10 * MIB).is_ok())
+        };
+        let directories = Disk { directory_reserve: 100 * MIB, ..disk(100, 0, 0) };
+        assert_eq!(fitting(disk(100, 0, 0)), [true; 5]);
+        assert_eq!(fitting(directories), [false, false, true, true, true]);
+        assert_eq!(fitting(disk(60, 40, 0)), [false, false, false, true, true]);
+        assert_eq!(fitting(disk(60, 0, 0)), [false, false, false, false, true]);
+        assert_eq!(fitting(disk(9, 0, 0)), [false; 5]);
+    }
+
+    #[test]
+    fn an_upload_stops_only_if_the_free_space_falls_with_it() {
+        for (what, now, written, reports_same_space, continues) in [
+            ("the same disk", disk(150, 0, 0), 50, true, true),
+            ("the same disk near its limit", disk(96, 0, 0), 104, true, false),
+            ("a disk that reports late", disk(200, 0, 0), 104, true, false),
+            ("an image on the same disk", disk(96, 0, 0), 104, false, false),
+            ("another disk", disk(200, 0, 0), 1000, false, true),
+            ("another disk, while the WAL grows", disk(80, 120, 0), 100, false, true),
+        ] {
+            let (start, written) = (disk(200, 0, 0), written * MIB);
+            let upload = Upload { start, written, next: MIB, reports_same_space };
+            assert_eq!(now.admit_upload(upload).is_ok(), continues, "{what}");
+        }
+    }
+
+    #[test]
+    fn change_records_leave_space_for_a_purge() {
+        for (what, free, bytes, undelivered, fits) in [
+            ("a long queue above the limit", 65, 2, 500, true),
+            ("a long queue during a purge", 33, 2, 500, false),
+            ("a short queue during a purge", 20, 2, 1, true),
+            ("a record that the entry's pages could displace", 60, 20, 0, false),
+            ("a queue beyond its limit", 3000, 2, 2000, true),
+            ("a queue beyond its limit and the free space", 1500, 2, 2000, false),
+        ] {
+            let admits = disk(free, 0, 0).admits_record(bytes * MIB, undelivered * MIB, 1 << 30);
+            assert_eq!(admits, fits, "{what}");
+        }
+    }
+}
