@@ -183,6 +183,14 @@ async fn respond(
         let position = planned.iter().position(fits);
         position.and_then(|position| planned.remove(position)).map(|(_, _, fault)| fault)
     };
+    // A client whose upload is cut off may never see the status, and would repeat the request.
+    if matches!(fault, Some(Fault::Fails | Fault::Says(..))) {
+        let mut body = std::pin::Pin::new(request.body_mut());
+        let mut next_frame = |context: &mut std::task::Context<'_>| {
+            hyper::body::Body::poll_frame(body.as_mut(), context)
+        };
+        while let Some(Ok(_)) = std::future::poll_fn(&mut next_frame).await {}
+    }
     match fault {
         Some(Fault::Fails) => {
             let mut response = Response::new(Body::empty());
