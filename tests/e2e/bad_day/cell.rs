@@ -24,8 +24,9 @@ use super::{
 const SIGNAL_BASE: i32 = 128;
 
 /// With one of these phrases, a failure admits that the change has been made or may follow.
-const ADMISSIONS: [&str; 8] = [
+const ADMISSIONS: [&str; 9] = [
     "has applied the change",
+    "has restarted",
     "may still",
     "may have",
     "is unknown",
@@ -216,7 +217,8 @@ impl<'a> Cell<'a> {
     /// Compares what the command reports with what it has done.
     fn check_effect(&self, site: &Site, code: i32) -> Result<(), String> {
         let output = self.output();
-        let has_finished = self.row.exit_codes.contains(&code);
+        let is_failure = self.row.failures_under(self.condition).contains(&code);
+        let has_finished = self.row.exit_codes.contains(&code) && !is_failure;
         let is_admitted = !has_finished
             && (code == OUTCOME_UNKNOWN || ADMISSIONS.iter().any(|text| output.contains(text)));
 
