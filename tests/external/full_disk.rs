@@ -47,6 +47,16 @@ pub(crate) fn suites() -> Vec<Suite> {
             need: need_mount,
             run: outside_reader,
         },
+        Suite {
+            name: "full_disk::a_copy_gives_way_to_its_upload",
+            need: need_mount,
+            run: copy_gives_way,
+        },
+        Suite {
+            name: "full_disk::a_kept_wal_is_no_space_for_a_vacuum",
+            need: need_mount,
+            run: kept_wal,
+        },
         Suite { name: "full_disk::no_byte_left", need: need_mount, run: no_byte_left },
         Suite { name: "full_disk::filled_by_its_own_writes", need: need_mount, run: own_writes },
         Suite {
@@ -569,13 +579,49 @@ fn outside_reader() {
     node.execute(REWRITE);
     let reader = rusqlite::Connection::open(node.directory().join("db.sqlite")).unwrap();
     reader.execute_batch("BEGIN; SELECT count(*) FROM t").unwrap();
-    rq_tests::wait_until("writes are refused", || node.post("/db/execute", REWRITE).status == 507);
 
     let mut desk = Desk::new();
     desk.connect(&node);
     let user = format!("for the WAL, while process {} has the database open", std::process::id());
-    rq_tests::wait_until("status names the process", || desk.run("rqctl status").1.contains(&user));
+    rq_tests::wait_until("status names the process", || {
+        node.post("/db/execute", REWRITE).status == 507
+            && desk.run("rqctl status").1.contains(&user)
+    });
     node.execute(r#"["DELETE FROM t"]"#);
     reader.execute_batch("COMMIT").unwrap();
     Rows::default().until_accepted(&node);
+}
+
+/// The disk has space for the database's copy, or for its backup, but not for both.
+fn copy_gives_way() {
+    let disk = Disk::mount().unwrap();
+    let flags = ["-limit-free-space=32MiB".to_owned(), "-history-keep=0".to_owned()];
+    let mut node = disk.node(&flags.each_ref().map(String::as_str));
+    let mut rows = Rows::default();
+    for _ in 0..10 {
+        rows.insert(&node, 4_000_000);
+    }
+    node.stop();
+    disk.fill(MIN_FREE_BYTES + (70 << 20));
+    let location = json!({ "dir": disk.path(), "name": "backup" });
+    let backup =
+        json!({ "type": "file", "interval": "200ms", "no_compress": true, "sub": location });
+    node.reconfigure(None, &[&flags[..], &[format!("-auto-backup={backup}")]].concat());
+    node.restart();
+    rq_tests::wait_until("the backup is stored", || disk.path().join("backup").exists());
+    assert_eq!(rows_in(&disk.path().join("backup")), 10);
+}
+
+fn kept_wal() {
+    let disk = Disk::mount().unwrap();
+    let node = disk.node(&["-limit-free-space=4MiB", "-history-keep=0"]);
+    node.execute(r#"["INSERT INTO t (rowid, pad) VALUES (2, zeroblob(30000000))"]"#);
+    let reader = rusqlite::Connection::open(node.directory().join("db.sqlite")).unwrap();
+    reader.execute_batch("BEGIN; SELECT count(*) FROM t").unwrap();
+    for _ in 0..25 {
+        node.execute(REWRITE);
+    }
+    disk.fill(40 << 20);
+    assert_507(&node.post("/db/execute", r#"["VACUUM"]"#));
+    node.execute(REWRITE);
 }

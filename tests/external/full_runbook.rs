@@ -158,7 +158,7 @@ fn follow(file_system: FileSystem, features: &[Feature]) {
         voter.post("/snapshot?trailing_logs=1", "");
         replicas.push(start_replica(&voter, "late", 80 * MB));
         wait_until("status names the missing space", || {
-            desk.run("rqctl status").1.contains("node late cannot catch up: a snapshot")
+            desk.run("rqctl status").1.contains("node late cannot catch up")
         });
     }
     await_status(&voter, &desk, false);

@@ -22,7 +22,7 @@ use tokio::{sync::watch, time::MissedTickBehavior};
 use crate::{
     config::BackupConfig,
     content::Chunks,
-    destination::{Guards, Origin},
+    destination::{Origin, Target},
     error::Error,
     foreign::{ForeignBackup, ForeignBackups},
     keep::{Keep, RetentionCandidate},
@@ -318,16 +318,14 @@ impl<D: Database> Backups<D> {
             path if self.config.timestamp => name::stamped(path, time),
             path => path.to_owned(),
         };
-        let (chunks, copy) = self.read_database(Treatment::AsConfigured, stop).await?;
         let before_commit = || {
             if self.database.reports_damage() {
                 return Err(Error::DamageReported);
             }
             self.check_leadership()
         };
-        let guards = Guards { space: self.database.guard_upload(), before_commit: &before_commit };
-        let digest = self.config.store.put(&name, &origin, time, chunks, guards, stop).await?;
-        drop(copy);
+        let target = Target { name: &name, origin: &origin, time, before_commit: &before_commit };
+        let digest = self.store_database(Treatment::AsConfigured, target, stop).await?;
         let verified = if self.config.verify {
             self.verify(&name, &digest, stop).await?;
             Some(self.database.now())
@@ -357,11 +355,10 @@ impl<D: Database> Backups<D> {
         }
         let store = &self.config.store;
         let name = name::of_damaged(store.path());
-        let (chunks, _copy) = self.read_database(Treatment::Unchanged, stop).await?;
         let before_commit = || self.check_leadership();
         let time = self.database.now();
-        let guards = Guards { space: self.database.guard_upload(), before_commit: &before_commit };
-        let digest = store.put(&name, origin, time, chunks, guards, stop).await?;
+        let target = Target { name: &name, origin, time, before_commit: &before_commit };
+        let digest = self.store_database(Treatment::Unchanged, target, stop).await?;
         tracing::warn!(
             component = "uploader",
             "the database is damaged, so its backup at {store} is stored unchecked as {name}, and no \
@@ -431,28 +428,37 @@ impl<D: Database> Backups<D> {
         }
     }
 
-    /// Begins to read the database. The local copy, if there is one, must outlive the chunks.
-    async fn read_database(
+    /// Uploads a local copy of the database. If the disk has no space for that copy, or for the
+    /// upload beside it, uploads the live database.
+    async fn store_database(
         &self,
         treatment: Treatment,
+        target: Target<'_>,
         stop: &mut Stop,
-    ) -> Result<(Chunks, Option<LocalCopy>), Error> {
-        Step::current().allow(LOCAL_WORK_MAX);
-        let source = match self.local_copy(treatment, stop).await {
-            Ok(copy) => (Chunks::of(&copy.0.0, &self.config)?, Some(copy)),
-            Err(error) if is_out_of_space(&error) => {
-                tracing::warn!(
-                    component = "uploader",
-                    "{error}; uploading without a local copy, so without vacuum or integrity check"
-                );
-                let opened = async { self.database.stream().await.map_err(Error::Copy) };
-                let DatabaseStream { bytes, write } = unless_stopped(stop, opened).await?;
-                (Chunks::written_by(write, bytes, &self.scratch, &self.config), None)
-            }
-            Err(error) => return Err(error),
+    ) -> Result<Digest, Error> {
+        let store = &self.config.store;
+        let upload_copy = async {
+            Step::current().allow(LOCAL_WORK_MAX);
+            let copy = self.local_copy(treatment, stop).await?;
+            Step::current().advance();
+            let chunks = Chunks::of(&copy.0.0, &self.config)?;
+            store.put(target, chunks, self.database.guard_upload(), stop).await
         };
+        let shortage = match upload_copy.await {
+            Err(error) if is_out_of_space(&error) => error,
+            result => return result,
+        };
+
+        tracing::warn!(
+            component = "uploader",
+            "{shortage}; uploading without a local copy, so without vacuum or integrity check"
+        );
+        Step::current().allow(LOCAL_WORK_MAX);
+        let opened = async { self.database.stream().await.map_err(Error::Copy) };
+        let DatabaseStream { bytes, write } = unless_stopped(stop, opened).await?;
         Step::current().advance();
-        Ok(source)
+        let chunks = Chunks::written_by(write, bytes, &self.scratch, &self.config);
+        store.put(target, chunks, self.database.guard_upload(), stop).await
     }
 
     /// Copies the database into a temporary directory.
@@ -587,11 +593,13 @@ impl<D: Database> Backups<D> {
     }
 }
 
-/// Whether the local copy failed because the disk is full.
+/// Whether the local copy or its upload to a directory failed because the disk is full.
 fn is_out_of_space(error: &Error) -> bool {
     let cause = match error {
         Error::Copy(cause) => cause.downcast_ref::<io::Error>(),
-        Error::File { source, .. } => Some(source),
+        Error::File { source, .. } | Error::Store(rq_blob::Error::File { source, .. }) => {
+            Some(source)
+        }
         _ => None,
     };
     cause.is_some_and(|cause| cause.kind() == io::ErrorKind::StorageFull)

@@ -96,10 +96,13 @@ impl ManifestFacts {
     }
 }
 
-/// The checks that can abort an upload.
-pub(crate) struct Guards<'a> {
-    pub(crate) space: Option<rq_blob::SpaceGuard>,
-    /// Called just before the backup becomes visible.
+/// What is stored with a backup, and on what condition.
+#[derive(Clone, Copy)]
+pub(crate) struct Target<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) origin: &'a Origin,
+    pub(crate) time: Timestamp,
+    /// Called just before the backup becomes visible. An error aborts the upload.
     pub(crate) before_commit: &'a (dyn Fn() -> Result<(), Error> + Sync),
 }
 
@@ -199,13 +202,12 @@ impl Destination {
     /// Stores a backup, and returns the digest of what was sent.
     pub(crate) async fn put(
         &self,
-        name: &str,
-        origin: &Origin,
-        time: Timestamp,
+        target: Target<'_>,
         chunks: Chunks,
-        guards: Guards<'_>,
+        space_guard: Option<rq_blob::SpaceGuard>,
         stop: &mut Stop,
     ) -> Result<Digest, Error> {
+        let Target { name, origin, time, before_commit } = target;
         let blob = self.blob(name)?;
         let Origin { id, cluster } = origin.clone();
         let mut metadata = Vec::from_iter(self.id_key().map(|key| (key, id.clone())));
@@ -214,12 +216,12 @@ impl Destination {
             UploadOptions { metadata, part_bytes: PART_BYTES, ..UploadOptions::default() };
         let mut upload = unless_stopped(stop, async { Ok(blob.upload(options).await?) }).await?;
         upload.expect(chunks.uncompressed_bytes);
-        if let Some(guard) = guards.space {
+        if let Some(guard) = space_guard {
             upload.set_space_guard(guard);
         }
         let store = async {
             let digest = unless_stopped(stop, send(chunks, &mut upload)).await?;
-            (guards.before_commit)()?;
+            before_commit()?;
             if self.id_key().is_none() {
                 let path = blob.local_path().unwrap_or(Path::new(name));
                 commit_despite_shutdown(&mut upload, stop).await?;

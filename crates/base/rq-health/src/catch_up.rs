@@ -74,6 +74,10 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
         );
         return Some(Problem::new(what, advice).rated(Check::Disk, severity));
     }
+    if is_stuck && let Some(reason) = state.disk.apply.obstacle() {
+        let advice = "correct that cause on the node; for a full disk: rqctl runbook full-disk";
+        return Some(Problem::new(format!("node {id} cannot catch up: {reason}"), advice));
+    }
     let lag = cluster.lag(member).filter(|_| is_lagging)?;
     let advice = match state.document["catch_up"]["snapshot_error"].as_str() {
         Some(error) => format!("repair its data directory, where a snapshot cannot be stored: {error}"),

@@ -93,6 +93,7 @@ pub use base::options::{
     Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,
 };
 pub use base::request::{Level, Request, RequestKind, ServiceReport};
+pub use base::space::policy::SpaceShortage;
 pub use base::write_limits::{ExplicitLimits, default_mount_commit_bytes};
 pub use control::cancelling::CancelError;
 pub use control::cluster::conditional::{MemberChange, VersionedMembers};
@@ -136,4 +137,3 @@ pub use state_machine::cdc::{
     excerpt::{FetchOutcome, Wanted},
 };
 pub use state_machine::current_entry::RunningWrite;
-pub use state_machine::space::policy::SpaceShortage;

@@ -81,9 +81,10 @@ impl Write for GuardedUpload<'_> {
 }
 
 impl ServiceState {
-    /// The space that a node needs to spool a file, and then to copy it to a directory on the same disk.
+    /// The space that a node needs to spool a file, and then to copy it to a directory on the same
+    /// disk, with the margin that such an upload leaves.
     pub(super) fn bytes_to_spool(&self, file: &FilePlan) -> u64 {
-        if self.archive.is_directory() { file.bytes().saturating_mul(2) } else { file.bytes() }
+        if self.archive.is_directory() { file.bytes().saturating_mul(5) / 2 } else { file.bytes() }
     }
 }
 

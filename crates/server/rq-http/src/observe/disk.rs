@@ -22,9 +22,9 @@ fn copy_on_write(directory: &Path) -> Option<&'static str> {
 
     match i128::from(statfs(directory).ok()?.f_type) {
         BTRFS => {
-            // Closing the database file would drop SQLite's locks. This directory was created
-            // together with that file, and so has inherited the same flags.
-            let sibling = std::fs::File::open(directory.join("raft")).ok()?;
+            // Closing the database file would drop SQLite's locks. This file was created together
+            // with that one, and the flag of neither can change afterwards.
+            let sibling = std::fs::File::open(directory.join("raft/reserve")).ok()?;
             if ioctl_getflags(sibling).ok()?.contains(IFlags::NOCOW) { None } else { Some("btrfs") }
         }
         ZFS => Some("ZFS"),

@@ -21,6 +21,10 @@ use crate::{
         command::DiskLimit,
         environment::Environment,
         observe::metrics::{Metrics, milliseconds},
+        space::{
+            DiskGauge,
+            policy::{RELEASE_BYTES_MIN, WalRelease},
+        },
         worker_permits::WorkerPermits,
     },
     state_machine::{
@@ -34,10 +38,6 @@ use crate::{
         history::History,
         parking::Parking,
         progress::Progress,
-        space::{
-            DiskGauge,
-            policy::{RELEASE_BYTES_MIN, WalRelease},
-        },
         spare_tracker::SpareTracker,
     },
 };
@@ -56,8 +56,6 @@ const WAL_FILE_BYTES_KEPT: u64 = 256 << 20;
 
 /// How often the node checks whether a checkpoint would return space to the file system.
 const RECLAIM_INTERVAL: Duration = Duration::from_secs(1);
-/// If cancelling reads has not released the WAL, the node waits this long before it cancels more.
-const CANCELLING_INTERVAL: Duration = Duration::from_secs(30);
 /// The minimum interval between two warnings of failed checkpoints.
 const CHECKPOINT_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -96,8 +94,6 @@ pub(crate) struct Engine {
     reclaim_check: Mutex<(tokio::time::Instant, u64)>,
     /// Whether the last attempt to empty the WAL for lack of space has failed.
     has_kept_wal: AtomicBool,
-    /// When reads were last cancelled for lack of space.
-    cancelled_at: Mutex<Option<tokio::time::Instant>>,
     /// The size of the database at the last check for reclaimable space.
     checked_size: AtomicU64,
     /// Whether a shrink waits for the database file to be truncated.
@@ -160,7 +156,6 @@ impl Engine {
             is_pinned: AtomicBool::new(false),
             reclaim_check: Mutex::new((tokio::time::Instant::now(), 0)),
             has_kept_wal: AtomicBool::new(false),
-            cancelled_at: Mutex::default(),
             checked_size: AtomicU64::new(0),
             is_truncation_requested: AtomicBool::new(false),
             applier: Arc::new(applier),
@@ -300,14 +295,10 @@ impl Engine {
     /// Empties the WAL at the cost of the reads that use it. If another process keeps the WAL, its
     /// space no longer counts as free.
     fn cancel_reads_for_space(&self) {
-        let is_recent = |time: tokio::time::Instant| time.elapsed() < CANCELLING_INTERVAL;
-        if self.gauge.last().is_wal_held && lock(&self.cancelled_at).is_some_and(is_recent) {
-            return;
-        }
-        let Some(emptied) = self.applier.with_writer(|writer| writer.empty_wal(true)) else {
-            return;
-        };
-        *lock(&self.cancelled_at) = Some(tokio::time::Instant::now());
+        // If that has failed before, cancelling a backup would not help either.
+        let cancels_reads = !self.gauge.last().is_wal_held;
+        let empty = move |writer: &mut Writer| writer.empty_wal(cancels_reads);
+        let Some(emptied) = self.applier.with_writer(empty) else { return };
         self.gauge.set_wal_held(!matches!(emptied, Ok(true)));
         self.gauge.measure();
         match emptied {

@@ -23,10 +23,8 @@ use tokio::time::Instant;
 use crate::testing::simulator::watch;
 use crate::{
     Error, Impairment,
-    base::{disk_state::DiskState, read_demand::ReadDemand},
-    state_machine::{
-        current_entry::CurrentEntry, damage::DamageRecord, parking::fence::Fence, space::DiskGauge,
-    },
+    base::{disk_state::DiskState, read_demand::ReadDemand, space::DiskGauge},
+    state_machine::{current_entry::CurrentEntry, damage::DamageRecord, parking::fence::Fence},
 };
 
 /// Commits reported within this interval are treated as simultaneous.

@@ -4,8 +4,8 @@ use std::{io, num::NonZeroU64, path::Path, sync::atomic::Ordering};
 
 use crate::{
     Error, LoadProgress, Node, Replacement, ReplacementError, ScratchFile, ScriptRun,
-    SpaceShortage, StagedLoad, WriteHold, replication::rpc::forward::Route,
-    state_machine::space::policy::Claim,
+    SpaceShortage, StagedLoad, WriteHold, base::space::policy::Claim,
+    replication::rpc::forward::Route,
 };
 
 impl Node {

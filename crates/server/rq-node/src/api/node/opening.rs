@@ -24,6 +24,7 @@ use rq_sync::lock;
 use crate::{
     Node, OpenError,
     api::node::{Inner, dispatch::Service, wiring::LowerLayers},
+    base::space::DiskGauge,
     base::{
         BaseLayer,
         archiving::ArchivePosition,
@@ -57,13 +58,8 @@ use crate::{
         stores::Stores,
     },
     state_machine::{
-        StateLayer,
-        backup::DatabaseCopier,
-        damage::DamageRecord,
-        engine::Engine,
-        parking::Parking,
-        progress::Progress,
-        space::{DiskGauge, DiskSpace},
+        StateLayer, backup::DatabaseCopier, damage::DamageRecord, engine::Engine, parking::Parking,
+        progress::Progress, space::DiskSpace,
     },
 };
 

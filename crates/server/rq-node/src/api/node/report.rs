@@ -86,7 +86,7 @@ impl Node {
             directory: inner.base.options.directory.clone(),
             free_bytes: inner.state.space.gauge.free_bytes(),
             apply_state: inner.replication.apply_state(&inner.state.progress),
-            disk_users: inner.state.disk_users(inner.replication.log.state().bytes_on_disk),
+            disk_users: inner.state.disk_users(&inner.base.options.directory),
             temporary_bytes: inner.state.space.temporary_bytes(),
             lagging_voters: inner.control.membership.lagging_voters(),
             snapshot_error: inner.replication.receiver.recent_failure(),

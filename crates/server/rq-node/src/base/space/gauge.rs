@@ -146,6 +146,7 @@ impl DiskGauge {
         self: &Arc<Self>,
     ) -> impl Fn(&Path, u64, u64) -> io::Result<()> + use<> {
         let (gauge, start) = (Arc::clone(self), self.measure());
+        let most_free = AtomicU64::new(start.free);
         move |directory, written, next| {
             // The node's own writes continue, so its free space is measured on both sides.
             let before = gauge.now().free;
@@ -154,7 +155,8 @@ impl DiskGauge {
             let range = before.min(disk.free)..=before.max(disk.free);
             let reports_same_space = there.is_some_and(|free| range.contains(&free));
 
-            let upload = Upload { start, written, next, reports_same_space };
+            let most_free = most_free.fetch_max(disk.free, Relaxed).max(disk.free);
+            let upload = Upload { start, most_free, written, next, reports_same_space };
             if disk.admit_upload(upload).is_ok() {
                 return Ok(());
             }

@@ -94,10 +94,22 @@ pub(crate) enum WalRelease {
 pub(crate) struct Upload {
     /// The node's disk when the upload began.
     pub(crate) start: Disk,
+    /// The most free space that the node has had since.
+    pub(crate) most_free: u64,
     pub(crate) written: u64,
     pub(crate) next: u64,
     /// Whether the directory reports the same free space as the data directory, to the byte.
     pub(crate) reports_same_space: bool,
+}
+
+/// The change record of an entry, before it is written.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Record {
+    pub(crate) bytes: u64,
+    /// The size of the records that wait for their delivery.
+    pub(crate) undelivered: u64,
+    /// Whether an earlier attempt at this entry has written its record, and then failed.
+    pub(crate) is_repeated: bool,
 }
 
 impl Disk {
@@ -132,7 +144,7 @@ impl Disk {
 
     /// Checks that the next part of an upload leaves the node above its limit, or goes to another disk.
     pub(crate) fn admit_upload(self, upload: Upload) -> Result<(), SpaceShortage> {
-        let Upload { start, written, next, reports_same_space } = upload;
+        let Upload { start, most_free, written, next, reports_same_space } = upload;
         let beside_database =
             |disk: Self| disk.free.saturating_add(disk.wal).saturating_add(disk.history);
         let fall = beside_database(start).saturating_sub(beside_database(self));
@@ -140,14 +152,15 @@ impl Disk {
         // Device numbers prove nothing, because subvolumes and datasets share a disk.
         let free = if reports_same_space {
             // btrfs and ZFS report new data only seconds later.
-            self.free.min(start.free.saturating_sub(written))
+            self.free.min(most_free.saturating_sub(written))
         } else if written >= OBSERVABLE_UPLOAD_BYTES && fall >= written / 2 {
             self.free
         } else {
             return Ok(());
         };
 
-        let margin = (self.growth_floor() / 2).min(UPLOAD_MARGIN_BYTES_MAX);
+        // A large upload leaves some space to the writes that arrive while it is removed again.
+        let margin = (written.saturating_add(next) / 4).min(UPLOAD_MARGIN_BYTES_MAX);
         let reserve = self.growth_floor().saturating_add(margin);
         let shortage = SpaceShortage { needed: next, reserve, free };
         if free < shortage.required() { Err(shortage) } else { Ok(()) }
@@ -205,18 +218,21 @@ impl Disk {
         (space.saturating_sub(self.limit) / 4).max(space / 16)
     }
 
-    /// Whether a change record of `bytes` fits beside those that wait for their delivery.
-    /// `queue_max` is `-limit-changes-bytes`.
-    pub(crate) fn admits_record(self, bytes: u64, undelivered: u64, queue_max: u64) -> bool {
-        // The entry is not committed yet, and its budget may take most of the free space.
-        let share = self.free / 4;
-        let queue = undelivered.saturating_add(bytes);
-        if queue <= share {
+    /// Whether a change record fits beside those that wait for their delivery. `queue_max` is
+    /// `-limit-changes-bytes`.
+    pub(crate) fn admits_record(self, record: Record, queue_max: u64) -> bool {
+        // So small a queue leaves the whole budget of the entry, which is not committed yet.
+        let queue = record.undelivered.saturating_add(record.bytes);
+        if queue <= self.free / 4 {
             return true;
         }
+        // The record may be why the earlier attempt has failed.
+        if record.is_repeated && record.bytes > self.free / 4 {
+            return false;
+        }
         // A long queue grows until writes are refused, but leaves half of the limit to a purge.
-        let leaves_space = self.free.saturating_sub(bytes) >= self.growth_floor() / 2;
-        bytes <= share && leaves_space && queue <= queue_max.max(self.free)
+        let kept = (self.growth_floor() / 2).max(self.free / 3);
+        self.free.saturating_sub(record.bytes) >= kept && queue <= queue_max.max(self.free)
     }
 
     fn growth_floor(self) -> u64 {
@@ -280,29 +296,33 @@ mod tests {
     fn an_upload_stops_only_if_the_free_space_falls_with_it() {
         for (what, now, written, reports_same_space, continues) in [
             ("the same disk", disk(150, 0, 0), 50, true, true),
-            ("the same disk near its limit", disk(96, 0, 0), 104, true, false),
-            ("a disk that reports late", disk(200, 0, 0), 104, true, false),
-            ("an image on the same disk", disk(96, 0, 0), 104, false, false),
+            ("the same disk near its limit", disk(90, 0, 0), 110, true, false),
+            ("a disk that reports late", disk(200, 0, 0), 110, true, false),
+            ("an image on the same disk", disk(90, 0, 0), 110, false, false),
+            ("a small file near the limit", disk(66, 0, 0), 0, true, true),
             ("another disk", disk(200, 0, 0), 1000, false, true),
             ("another disk, while the WAL grows", disk(80, 120, 0), 100, false, true),
         ] {
             let (start, written) = (disk(200, 0, 0), written * MIB);
-            let upload = Upload { start, written, next: MIB, reports_same_space };
+            let upload =
+                Upload { start, most_free: start.free, written, next: MIB, reports_same_space };
             assert_eq!(now.admit_upload(upload).is_ok(), continues, "{what}");
         }
     }
 
     #[test]
     fn change_records_leave_space_for_a_purge() {
-        for (what, free, bytes, undelivered, fits) in [
-            ("a long queue above the limit", 65, 2, 500, true),
-            ("a long queue during a purge", 33, 2, 500, false),
-            ("a short queue during a purge", 20, 2, 1, true),
-            ("a record that the entry's pages could displace", 60, 20, 0, false),
-            ("a queue beyond its limit", 3000, 2, 2000, true),
-            ("a queue beyond its limit and the free space", 1500, 2, 2000, false),
+        for (what, free, bytes, undelivered, is_repeated, fits) in [
+            ("a long queue above the limit", 65, 2, 500, false, true),
+            ("a long queue during a purge", 33, 2, 500, false, false),
+            ("a short queue during a purge", 20, 2, 1, false, true),
+            ("a large record", 78, 43, 0, false, true),
+            ("a large record whose entry has failed", 78, 43, 0, true, false),
+            ("a queue beyond its limit", 3000, 2, 2000, false, true),
+            ("a queue beyond its limit and the free space", 1500, 2, 2000, false, false),
         ] {
-            let admits = disk(free, 0, 0).admits_record(bytes * MIB, undelivered * MIB, 1 << 30);
+            let record = Record { bytes: bytes * MIB, undelivered: undelivered * MIB, is_repeated };
+            let admits = disk(free, 0, 0).admits_record(record, 1 << 30);
             assert_eq!(admits, fits, "{what}");
         }
     }

@@ -29,6 +29,7 @@ use crate::{
     base::{
         observe::metrics::milliseconds,
         options::{Limits, Snapshots},
+        space::policy::CHECKPOINT_WAL_BYTES,
         threads::PeriodicThread,
     },
     control::maintenance::{Maintainer, schedule::Schedule},
@@ -36,7 +37,6 @@ use crate::{
         apply::unlogged::UnloggedMarker,
         cdc::Changes,
         engine::Engine,
-        space::policy::CHECKPOINT_WAL_BYTES,
         {current_entry::CurrentEntry, progress::Progress},
     },
 };

@@ -18,13 +18,13 @@ use rq_storage::{Execution, Files, Log, LogOptions, LogState, Salts, read_small,
 use self::reserve::DiskReserve;
 use crate::{
     OpenError,
+    base::space::DiskGauge,
     base::{
         environment::Environment,
         identity::{LocalIdentity, Paths},
         observe::metrics::Metrics,
         options::Options,
     },
-    state_machine::space::DiskGauge,
     state_machine::{cdc::Changes, history::History},
 };
 

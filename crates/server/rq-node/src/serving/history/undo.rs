@@ -21,11 +21,11 @@ use super::search::Search;
 use crate::{
     Error,
     base::command::Work,
+    base::space::policy::Claim,
     serving::{
         read::ROUND_TIMEOUT,
         transaction::{Transactions, held_lock::HeldLock},
     },
-    state_machine::space::policy::Claim,
 };
 
 /// How often an undo is planned while other entries keep making the plan outdated.

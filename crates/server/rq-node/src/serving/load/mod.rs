@@ -53,6 +53,7 @@ use self::direct::DirectTransfer;
 pub use self::{script::ScriptRun, staged::StagedLoad};
 use crate::{
     CopyError, Error, Route,
+    base::space::policy::bytes_for_load,
     base::{
         BaseLayer,
         command::{
@@ -65,7 +66,6 @@ use crate::{
         read::Reads,
         write::{Writes, holds},
     },
-    state_machine::space::policy::bytes_for_load,
     state_machine::{StateLayer, backup::ScratchFile},
 };
 

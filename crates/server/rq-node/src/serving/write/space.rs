@@ -26,13 +26,11 @@ use crate::{
     base::{
         BaseLayer,
         command::{DiskAllowance, Work},
+        space::policy::{DELETION_BYTES_MIN, Disk, GROWTH_BYTES_MIN, bytes_for_vacuum},
         voter_disks::DiskReport,
     },
     replication::ReplicationLayer,
-    state_machine::{
-        StateLayer,
-        space::policy::{DELETION_BYTES_MIN, GROWTH_BYTES_MIN, bytes_for_vacuum},
-    },
+    state_machine::StateLayer,
 };
 
 /// Entries up to this size may hold the requests of several clients, and fit into a log segment.
@@ -240,8 +238,11 @@ impl ClusterSpace {
         let needed = bytes_for_vacuum(size.used);
         let disk = state.space.gauge.measure();
         let floor = needed.saturating_add(disk.directory_reserve);
-        if disk.available() < floor {
-            return Err(vacuum_refusal(&base.identity.name, disk.available(), floor, size));
+        // Another program may keep the WAL, which the node would find out too late.
+        let is_wal_held = disk.is_wal_held || state.engine.other_user().is_some();
+        let free = Disk { is_wal_held, ..disk }.available();
+        if free < floor {
+            return Err(vacuum_refusal(&base.identity.name, free, floor, size));
         }
 
         let members = replication.consensus.members().into_iter();
@@ -256,8 +257,10 @@ impl ClusterSpace {
             let floor = needed.saturating_add(metadata.space.map_or(0, |space| space.reserve));
             // Older versions free no space for an entry, and report no capacity.
             let free = match metadata.disk_report {
-                Some(report) => report.capacity.saturating_sub(size.total),
-                None => metadata.free_bytes?,
+                Some(report) if metadata.database_user.is_none() => {
+                    report.capacity.saturating_sub(size.total)
+                }
+                _ => metadata.free_bytes?,
             };
             (free < floor).then(|| vacuum_refusal(&member.peer.name, free, floor, size))
         });

@@ -5,7 +5,10 @@
 
 use rq_sqlite::{Entry, LocalError, LocalKind, Maintenance, Operation, Writer};
 
-use crate::state_machine::{apply::durability::Durability, history::History, space::DiskGauge};
+use crate::{
+    base::space::DiskGauge,
+    state_machine::{apply::durability::Durability, history::History},
+};
 
 /// Reads are cancelled only for this many attempts at an entry. If another process pins the WAL,
 /// cancelling more would not help.

@@ -32,12 +32,9 @@ pub use self::download::{Backup, Content};
 use self::pace::PacedWriter;
 use crate::{
     Error, Limits,
+    base::space::policy::Claim,
     base::{command::checksum::RunningChecksum, environment::Environment, identity::Paths},
-    state_machine::{
-        engine::Engine,
-        progress::Progress,
-        space::{DiskSpace, policy::Claim},
-    },
+    state_machine::{engine::Engine, progress::Progress, space::DiskSpace},
 };
 
 /// The memory limit for reads, divided by this number, is how much of a copy may stay in the page cache. Linux starts

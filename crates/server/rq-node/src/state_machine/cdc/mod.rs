@@ -31,7 +31,10 @@ use self::store::{NextRecord, ReadPosition, Store, View};
 use crate::base::environment::boot_id;
 use crate::base::memory::Reservation;
 use crate::base::options::Recording;
-use crate::state_machine::space::{DiskGauge, policy::Disk};
+use crate::base::space::{
+    DiskGauge,
+    policy::{Disk, Record},
+};
 
 /// How long recording continues after the last subscriber has left, so that it can reconnect without a gap.
 const LINGER_TIME: Duration = Duration::from_secs(600);
@@ -76,6 +79,8 @@ struct RecorderState {
     has_failed: bool,
     /// Whether the current recording failure has been logged.
     is_failure_logged: bool,
+    /// The entry whose record was written last, and whether that entry is being applied again.
+    last_attempt: Option<(u64, bool)>,
     followers: usize,
     /// When the last subscriber left.
     last_unsubscribe: Option<Instant>,
@@ -231,11 +236,6 @@ impl Changes {
         self.warn_on_failure(state, written);
     }
 
-    /// The size of all records.
-    pub(crate) fn bytes(&self) -> u64 {
-        lock(&self.state).store.as_ref().map_or(0, Store::bytes)
-    }
-
     /// The size of the files whose records wait for their delivery.
     pub(crate) fn undelivered_bytes(&self) -> u64 {
         let state = lock(&self.state);
@@ -386,6 +386,13 @@ impl ChangeListener for Changes {
             self.stop(state);
             return false;
         }
+        // The record of a failed attempt must not take the space of the next one.
+        if state.last_attempt.is_some_and(|(index, _)| index == entry.index) {
+            state.last_attempt = Some((entry.index, true));
+            let withdrawn =
+                state.store.as_mut().map_or(Ok(()), |store| store.withdraw(entry.index));
+            self.warn_on_failure(state, withdrawn);
+        }
         let before = entry.index.saturating_sub(1);
         if state.recorded != Some(before) {
             state.recorded = None;
@@ -410,15 +417,20 @@ impl ChangeListener for Changes {
         let last_unneeded = self.last_unneeded(state);
         let Some(store) = state.store.as_mut() else { return };
 
-        // An earlier attempt at this entry may have left its record.
+        // A process that was killed during this entry may have left its record.
         let mut written = if has_failed { Ok(()) } else { store.withdraw(entry.index) };
         let disk = self.gauge.now();
         if !has_failed
             && written.is_ok()
             && let Some(mut payload) = payload
         {
-            let undelivered = store.bytes_after(last_unneeded);
-            if !disk.admits_record(payload.len() as u64, undelivered, self.recording.bytes_max) {
+            let record = Record {
+                bytes: payload.len() as u64,
+                undelivered: store.bytes_after(last_unneeded),
+                is_repeated: state.last_attempt == Some((entry.index, true)),
+            };
+            state.last_attempt = Some((entry.index, false));
+            if !disk.admits_record(record, self.recording.bytes_max) {
                 payload = record::encode_gap(clock_ms, NO_SPACE);
             }
             written = store.append(entry.index, &payload);
@@ -719,6 +731,6 @@ mod tests {
 
         changes.record_delivered(30);
         changes.release_space();
-        assert!(changes.bytes() < 1_200_000);
+        assert!(lock(&changes.state).store.as_ref().unwrap().bytes() < 1_200_000);
     }
 }

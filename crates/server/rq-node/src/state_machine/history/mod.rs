@@ -33,7 +33,7 @@ use rq_history::{WriteId, status::HistoryStatus};
 use rq_storage::{File, Files};
 use rq_sync::lock;
 
-use crate::{base::options::Recording, state_machine::space::DiskGauge};
+use crate::{base::options::Recording, base::space::DiskGauge};
 
 /// The history of one node.
 #[derive(Debug)]

@@ -260,7 +260,7 @@ mod tests {
     use rq_storage::{FaultFiles, FaultHook, OperationKind, Verdict};
 
     use super::*;
-    use crate::{base::options::Recording, state_machine::space::DiskGauge};
+    use crate::{base::options::Recording, base::space::DiskGauge};
 
     /// The extensions of the files that were synced, in order.
     #[derive(Default)]

@@ -1,27 +1,8 @@
-//! Owns the free space of this node's disk.
+//! Makes the history give way to the claims that `base/space` admits, and accounts for the files.
 //!
-//! Everything that can grow asks here. [`DiskGauge`] measures, the pure functions of [`policy`]
-//! decide, and [`users`] explains a full disk to the operator. As the free space falls, the users
-//! give way in this order:
-//!
-//! | user | gives way |
-//! |---|---|
-//! | the log, delivered change records, the unused part of the WAL | gradually, each within its share |
-//! | the history | gradually, until nothing is left above the limit |
-//! | copies for backups and mounts | above the reserve; they are read from the live database instead |
-//! | loads, restore tests, the archive's files, uploads to this disk | above the reserve or the limit; they fail, or wait |
-//! | reads that keep the WAL | at the limit, if that WAL is what is missing |
-//! | writes that can enlarge the database | at the limit (`serving/write/space.rs`) |
-//! | new change records behind a long queue | at half of the limit; they leave a gap |
-//! | deletions, the steps of a shrink, a received snapshot | when they no longer fit |
-//!
-//! Undelivered changes and stored backups never give way.
-//!
-//! The *reserve* is the limit and, in a cluster of directories, what the log and the WAL may still
-//! need. In return, applications are told the space that they would have without temporary files.
+//! Temporary files must leave the reserve. In return, the applications of a cluster of directories
+//! are told the space that they would have without such files.
 
-mod gauge;
-pub(crate) mod policy;
 mod users;
 
 use std::{
@@ -36,9 +17,13 @@ use rq_sqlite::WalSize;
 use rq_sync::lock;
 use tokio::time::Instant;
 
-pub(crate) use self::gauge::DiskGauge;
-use self::policy::{Claim, SpaceShortage};
-use crate::state_machine::{apply::incoming_loads, history::History};
+use crate::{
+    base::space::{
+        DiskGauge,
+        policy::{Claim, SpaceShortage},
+    },
+    state_machine::{apply::incoming_loads, history::History},
+};
 
 /// The part of the WAL file that the reserve covers. A larger WAL is the temporary effect of a backup or a long read.
 const ORDINARY_WAL_BYTES: u64 = 32 << 20;

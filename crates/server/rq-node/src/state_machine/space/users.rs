@@ -1,5 +1,7 @@
 //! Tells an operator what takes the space of a full disk, and how to get that space back.
 
+use std::path::Path;
+
 use rq_api::disk::{DiskUser, is_worth_shrinking};
 
 use super::allocated_bytes;
@@ -11,8 +13,8 @@ const NAMED_BYTES_MIN: u64 = 1 << 20;
 const NAMED_FRACTION: u64 = 10;
 
 impl StateLayer {
-    /// The largest users of the disk, largest first; empty unless the node is below its limit.
-    pub(crate) fn disk_users(&self, log_bytes: u64) -> Vec<DiskUser> {
+    /// The largest users of the data `directory`'s disk, largest first; empty unless the node is below its limit.
+    pub(crate) fn disk_users(&self, directory: &Path) -> Vec<DiskUser> {
         let disk = self.space.gauge.last();
         if !disk.is_below_limit() && !self.progress.is_unwritable() {
             return Vec::new();
@@ -21,8 +23,8 @@ impl StateLayer {
         let database = self.database_user();
         let undelivered = self.changes.undelivered_bytes();
         let temporary = self.space.directories.iter().map(|path| allocated_bytes(path)).sum();
-        let own = database.bytes + disk.wal + self.changes.bytes();
-        let own = own + disk.history + log_bytes + temporary;
+        let (own, log_bytes) =
+            (allocated_bytes(directory), allocated_bytes(&directory.join("raft")));
         let used = self.space.gauge.total_bytes().unwrap_or(0).saturating_sub(disk.free);
 
         let mut users = vec![
@@ -38,7 +40,11 @@ impl StateLayer {
                 temporary,
                 "wait until those have finished, or cancel them",
             ),
-            DiskUser::new("the Raft log", log_bytes, "purge it now: rqctl snapshot"),
+            DiskUser::new(
+                "the Raft log",
+                log_bytes,
+                "nothing is needed: the node purges it as far as it can",
+            ),
             DiskUser::new(
                 "the history of writes",
                 disk.history,
@@ -75,18 +81,13 @@ impl StateLayer {
         if !self.engine.has_kept_wal() {
             return DiskUser::default();
         }
-        match self.engine.other_user() {
-            Some(process) => DiskUser::new(
-                &format!("the WAL, while process {process} has the database open"),
-                bytes,
-                "end that program's read transaction",
-            ),
-            None => DiskUser::new(
-                "the WAL, which a reader keeps",
-                bytes,
-                "end the backup, the long read or the open transaction: rqctl query list, rqctl \
-                 transaction list",
-            ),
-        }
+        let own_readers = "end the backup, the long read or the open transaction: rqctl query list, \
+                           rqctl transaction list";
+        let Some(process) = self.engine.other_user() else {
+            return DiskUser::new("the WAL, which a reader keeps", bytes, own_readers);
+        };
+        let name = format!("the WAL, while process {process} has the database open");
+        let remedy = format!("end that program's read transaction. If it has none, {own_readers}");
+        DiskUser::new(&name, bytes, &remedy)
     }
 }

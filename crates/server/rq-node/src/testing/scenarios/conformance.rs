@@ -215,7 +215,7 @@ impl StoreBuilder<TypeConfig, Orderly, Orderly, Guard> for Builder {
         let (log, _) = Log::open(files, &raft, log_options).unwrap();
         let progress = Arc::new(Progress::new(
             opened.state.applied,
-            crate::state_machine::space::DiskGauge::unlimited(),
+            crate::base::space::DiskGauge::unlimited(),
         ));
         let durability =
             Arc::new(Durability::new(checkpointer, Arc::clone(&progress), self.execution));

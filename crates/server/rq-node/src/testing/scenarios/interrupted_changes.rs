@@ -8,8 +8,8 @@ use rq_sqlite::{ChangeListener as _, EntryId};
 
 use crate::{
     Recorded, Recording, Start,
+    base::space::DiskGauge,
     state_machine::cdc::Changes,
-    state_machine::space::DiskGauge,
     testing::simulator::{
         seeded::Seeded,
         world::{Disks, Event, FAULTS, Fate, scratch_directory},

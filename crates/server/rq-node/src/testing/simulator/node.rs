@@ -9,9 +9,9 @@ use rq_storage::{LogOptions, Salts};
 use crate::{
     AcceptedRequest, Environment, Error, Level, Limits, Node, Options, Request, RequestKind, Route,
     ServiceReport, Snapshots, TimedOutcome, Timing,
+    base::space::DiskGauge,
     serving::read::{ROUND_TIMEOUT, gather::ValueCollector},
     state_machine::history::History,
-    state_machine::space::DiskGauge,
     testing::simulator::seeded::Seeded,
 };
 

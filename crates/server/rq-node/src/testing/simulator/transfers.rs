@@ -27,11 +27,11 @@ use tempfile::TempDir;
 
 use crate::{
     base::observe::metrics::Metrics,
+    base::space::DiskGauge,
     replication::snapshot::{
         Installer, Receiver, SnapshotSource, TransferError, TransferOptions, TransferSummary,
         Transfers,
     },
-    state_machine::space::DiskGauge,
     state_machine::{
         apply::{Applier, ApplierParts, durability::Durability},
         progress::Progress,

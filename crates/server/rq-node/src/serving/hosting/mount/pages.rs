@@ -20,7 +20,7 @@ use tokio::{
 };
 
 use super::{CATCH_UP_TIMEOUT, Mounts, entry_id, position_of};
-use crate::{Error, replication::rpc::forward::Route, state_machine::space::policy::Claim};
+use crate::{Error, base::space::policy::Claim, replication::rpc::forward::Route};
 
 /// A larger response is streamed.
 const MEMORY_BYTES_MAX: usize = 1 << 20;
@@ -59,7 +59,7 @@ struct PageEncoder {
     /// The part of the response that is not written yet.
     buffer: Vec<u8>,
     is_complete: bool,
-    _comparison: Option<OwnedSemaphorePermit>,
+    comparison: Option<OwnedSemaphorePermit>,
 }
 
 impl PageEncoder {
@@ -193,7 +193,7 @@ impl Mounts {
             page_size,
             buffer: header.encode(),
             is_complete: false,
-            _comparison: comparison,
+            comparison,
         };
 
         encoder.fill(is_wanted)?;
@@ -207,6 +207,8 @@ impl Mounts {
         let copier = &self.state.copier;
         if self.state.space.admit(Claim::OptionalCopy, bytes_max).is_err() {
             tokio::spawn(copier.cancel_at_wal_limit(encoder.reader.handle(), TRANSFER_CANCELLED));
+            // A slow mount must not keep the others from comparing their pages.
+            encoder.comparison = None;
             let send = move |output: &mut dyn Write| encoder.write_to(output, &|| true);
             return Ok(PageResponse::Stream(Box::new(send)));
         }
