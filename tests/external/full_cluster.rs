@@ -58,11 +58,15 @@ struct SmallCluster {
 
 impl SmallCluster {
     fn start(free_space_limit: &str) -> Self {
+        Self::start_with(&["-limit-free-space", free_space_limit])
+    }
+
+    fn start_with(settings: &[&str]) -> Self {
         let disks = Vec::from_iter((0..3).map(|_| Disk::mount().unwrap()));
         let mut nodes: Vec<Node> = Vec::new();
         for (id, disk) in ["n1", "n2", "n3"].into_iter().zip(&disks) {
             assert!(try_resize(disk, 600 * MB));
-            let mut flags = vec!["-node-id", id, "-limit-free-space", free_space_limit];
+            let mut flags = [&["-node-id", id], settings].concat();
             flags.extend(nodes.first().into_iter().flat_map(|first| ["-join", first.raft_addr()]));
             let node = disk.builder(&flags).start();
             nodes.push(node);
@@ -123,7 +127,8 @@ fn try_resize(disk: &Disk, bytes: u64) -> bool {
 }
 
 fn a_delete_that_does_not_fit_fails_and_runs_in_batches() {
-    let cluster = SmallCluster::start("4MiB");
+    // A node that gave up its history while its disk was resized would be fuller than the others.
+    let cluster = SmallCluster::start_with(&["-limit-free-space=4MiB", "-history-keep=0"]);
     (0..3).for_each(|number| cluster.leave_free(number, 30 * MB));
     cluster.await_write_on_every_node();
     let text = cluster.write(SCATTERED_DELETE).text();
@@ -170,7 +175,7 @@ fn a_vacuum_needs_the_space_on_every_member() {
 }
 
 fn a_drain_warns_if_a_majority_would_need_a_full_voter() {
-    let cluster = SmallCluster::start("32MiB");
+    let cluster = SmallCluster::start("200MiB");
     let drain =
         |node| cluster.desk.expect(&format!("rqctl node drain {node}"), 0, "can be stopped");
     let warning = "writes will be refused while node";

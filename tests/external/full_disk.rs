@@ -602,7 +602,10 @@ fn copy_gives_way() {
         rows.insert(&node, 4_000_000);
     }
     node.stop();
-    disk.fill(MIN_FREE_BYTES + (70 << 20));
+    let database = rusqlite::Connection::open(node.directory().join("db.sqlite")).unwrap();
+    database.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)").unwrap();
+    drop(database);
+    disk.fill(MIN_FREE_BYTES + (55 << 20));
     let location = json!({ "dir": disk.path(), "name": "backup" });
     let backup =
         json!({ "type": "file", "interval": "200ms", "no_compress": true, "sub": location });

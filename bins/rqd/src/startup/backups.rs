@@ -131,7 +131,7 @@ impl Database for BackupSource {
     }
 
     async fn stream(&self) -> Result<DatabaseStream, Box<dyn Error + Send + Sync>> {
-        let backup = self.0.backup(CopyForm::Wal, true, Duration::ZERO).await?;
+        let backup = self.0.live_backup(CopyForm::Wal).await?;
         let bytes = backup.bytes;
         let write = move |out: &mut dyn io::Write| {
             backup.write_out(&Content::File, Compression::None, out).map(drop)

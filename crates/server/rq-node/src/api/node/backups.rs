@@ -34,6 +34,16 @@ impl Node {
         }
     }
 
+    /// Takes a snapshot of this node's live database, which needs no disk space.
+    ///
+    /// # Errors
+    /// See [`CopyError`].
+    pub async fn live_backup(&self, form: CopyForm) -> Result<Backup, CopyError> {
+        let reads = &self.inner().serving.reads;
+        reads.prepare_copy(true, Duration::ZERO).await?;
+        reads.state.copier.live_backup(form).await?.ok_or(Error::NotReady.into())
+    }
+
     /// Whether this node reports that its database is damaged. Its backups must then displace no others.
     pub fn reports_damage(&self) -> bool {
         self.inner().state.progress.damage.is_reported()
