@@ -5,6 +5,7 @@
 //! | checkpoint | the WAL is beyond [`CHECKPOINT_WAL_BYTES`] or too large for the disk, or space can be reclaimed | a thread of its own |
 //! | stop if the database or its WAL was removed | every [`CHECKPOINT_INTERVAL`] | the same thread |
 //! | free space, state of the log | every [`POLL_INTERVAL`] | another thread |
+//! | removal of old history and change records | every [`POLL_INTERVAL`] | a third thread |
 //! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large for its limit or for the disk | a task |
 //! | VACUUM, optimize | `-auto-vacuum-int`, `-auto-optimize-int` (`schedule`) | the same task, through the log |
 //! | end of an upgrade | all members know newer rules than the database has | the same task, through the log |
@@ -35,7 +36,6 @@ use crate::{
     control::maintenance::{Maintainer, schedule::Schedule},
     state_machine::{
         apply::unlogged::UnloggedMarker,
-        cdc::Changes,
         engine::Engine,
         {current_entry::CurrentEntry, progress::Progress},
     },
@@ -68,7 +68,9 @@ pub(crate) fn start(maintainer: &Arc<Maintainer>) -> std::io::Result<Vec<Periodi
         threads.push(PeriodicThread::start("rq-disk", POLL_INTERVAL, move || disk.poll_disk())?);
         let (history, clock) =
             (Arc::clone(&maintainer.state.history), Arc::clone(&maintainer.base.environment.clock));
+        let changes = Arc::clone(&maintainer.state.changes);
         threads.push(PeriodicThread::start("rq-history", POLL_INTERVAL, move || {
+            changes.release_space();
             history.maintain(clock.now_ms());
         })?);
     }
@@ -106,7 +108,6 @@ impl CheckpointTask {
 /// Watches free space and the state of the log.
 struct DiskPoller {
     parts: Arc<Engine>,
-    changes: Arc<Changes>,
     log: Log,
     progress: Arc<Progress>,
 }
@@ -115,8 +116,7 @@ impl DiskPoller {
     fn new(maintainer: &Arc<Maintainer>) -> Self {
         let (parts, progress) =
             (Arc::clone(&maintainer.state.engine), Arc::clone(&maintainer.state.progress));
-        let changes = Arc::clone(&maintainer.state.changes);
-        Self { parts, changes, log: maintainer.replication.log.clone(), progress }
+        Self { parts, log: maintainer.replication.log.clone(), progress }
     }
 
     fn poll_disk(&self) {
@@ -126,7 +126,6 @@ impl DiskPoller {
         self.log.leave_free(growth.min(self.parts.wal_file_bytes()));
         self.log.poll();
         self.progress.set_log_waits_for_space(self.log.health() == Health::WaitingForSpace);
-        self.changes.release_space();
         self.progress.gauge.measure();
     }
 }
@@ -178,6 +177,7 @@ impl MaintenanceTask {
             }
             if let Some((checkpoints, disk)) = &self.inline {
                 maintainer.state.history.maintain(maintainer.base.environment.clock.now_ms());
+                maintainer.state.changes.release_space();
                 disk.poll_disk();
                 checkpoints.start_maintenance();
             }

@@ -5,7 +5,7 @@ use std::path::Path;
 use rq_api::disk::{DiskUser, is_worth_shrinking};
 
 use super::allocated_bytes;
-use crate::state_machine::StateLayer;
+use crate::{Error, state_machine::StateLayer};
 
 /// Smaller users are not named.
 const NAMED_BYTES_MIN: u64 = 1 << 20;
@@ -16,7 +16,8 @@ impl StateLayer {
     /// The largest users of the data `directory`'s disk, largest first; empty unless the node is below its limit.
     pub(crate) fn disk_users(&self, directory: &Path) -> Vec<DiskUser> {
         let disk = self.space.gauge.last();
-        if !disk.is_below_limit() && !self.progress.is_unwritable() {
+        let waits_for_space = matches!(self.progress.check_writable(), Err(Error::DiskFull { .. }));
+        if !disk.is_below_limit() && !waits_for_space {
             return Vec::new();
         }
 

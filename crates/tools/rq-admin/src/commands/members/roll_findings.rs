@@ -129,6 +129,8 @@ pub(super) fn from_status(cluster: &Cluster, more: Vec<Problem>) -> Vec<Finding>
     for state in rest.members.iter_mut().flat_map(|member| &mut member.state) {
         state.impairments.clear();
         state.warnings.clear();
+        // These only explain an impairment, and change with every restart.
+        state.disk.users.clear();
     }
     let mut identities = Vec::new();
     for Problem { what, check, severity, .. } in [rq_health::problems(&rest), more].concat() {
