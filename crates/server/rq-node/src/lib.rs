@@ -75,6 +75,9 @@ pub use api::node::peers::{Contact, MemberReport};
 pub use api::node::requests::AcceptedRequest;
 pub use api::node::session_host::SessionHost;
 pub use api::session::{AtomicOutcome, Intent, Session, SessionStatement};
+/// Makes an `async fn` return a boxed future. Without this, the body of a public one would
+/// be compiled again in each crate that awaits it.
+use async_recursion::async_recursion as boxed;
 pub use base::client_scope::{CancelTarget, ClientScope};
 pub use base::command::checksum::RunningChecksum;
 pub use base::compatibility::CompatibleRelease;

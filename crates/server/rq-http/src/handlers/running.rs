@@ -52,7 +52,7 @@ pub(crate) async fn running(call: &HttpCall<'_>) -> Reply {
         let running = Running {
             dry_run: node.running_dry_run().map(dry_run),
             reads: node.running_reads().into_iter().map(read).collect(),
-            writes: Box::pin(node.running_write()).await.into_iter().map(write).collect(),
+            writes: node.running_write().await.into_iter().map(write).collect(),
         };
         return Reply::json(bodies::encode(&running, call.params.pretty));
     }

@@ -119,6 +119,7 @@ impl Node {
     }
 
     /// Appends a no-op entry to the log, if this node is the leader.
+    #[crate::boxed]
     pub async fn write_blank(&self) {
         drop(self.inner().serving.reads.barriers.join().await);
     }
@@ -134,6 +135,7 @@ impl Node {
     }
 
     /// Waits until a leader has archived an entry; false on timeout.
+    #[crate::boxed]
     pub async fn wait_archived(&self, index: u64, wait_timeout: Duration) -> bool {
         let inner = self.inner();
         let round = async || {

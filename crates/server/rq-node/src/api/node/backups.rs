@@ -16,6 +16,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`CopyError`].
+    #[crate::boxed]
     pub async fn backup(
         &self,
         form: CopyForm,
@@ -38,6 +39,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`CopyError`].
+    #[crate::boxed]
     pub async fn live_backup(&self, form: CopyForm) -> Result<Backup, CopyError> {
         let reads = &self.inner().serving.reads;
         reads.prepare_copy(true, Duration::ZERO).await?;
@@ -54,6 +56,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`CopyError`].
+    #[crate::boxed]
     pub async fn backup_for_extract(
         &self,
         own: bool,

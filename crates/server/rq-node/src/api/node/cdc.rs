@@ -46,6 +46,7 @@ impl Node {
     }
 
     /// Asks the leader for the last entry whose changes it has delivered, so that this node can resume from there.
+    #[crate::boxed]
     pub async fn learn_changes_delivered(&self, timeout: Duration) {
         let Some(leader) = self.leader() else { return };
         let response = self.inner.replication.client.metadata(&leader.raft_addr, timeout).await;
@@ -55,6 +56,7 @@ impl Node {
     }
 
     /// Asks the other members for changes that this node lacks.
+    #[crate::boxed]
     pub async fn changes_of_members(
         &self,
         wanted: Wanted,

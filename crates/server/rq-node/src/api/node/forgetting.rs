@@ -23,6 +23,7 @@ impl Node {
     ///
     /// # Errors
     /// The time is in the future; see also [`Error`].
+    #[crate::boxed]
     pub async fn forget_history(&self, until_ms: i64, route: &Route) -> Result<(), Error> {
         let inner = self.open_inner()?;
         inner.base.options.check_own_database()?;

@@ -28,6 +28,7 @@ impl Node {
     ///
     /// # Errors
     /// The caller may see none, or the history cannot be read.
+    #[crate::boxed]
     pub async fn history(
         &self,
         request: HistoryRequest,
@@ -57,6 +58,7 @@ impl Node {
     ///
     /// # Errors
     /// The caller may not.
+    #[crate::boxed]
     pub async fn permit_undo(&self, credentials: Option<&Credentials>) -> Result<(), Error> {
         self.open_inner()?.undoing_viewer(credentials).await.map(drop)
     }
@@ -66,6 +68,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`Error`].
+    #[crate::boxed]
     pub async fn undo(
         &self,
         mut request: UndoRequest,
@@ -102,6 +105,7 @@ impl Node {
 
     /// The name of the user, if the password is right or the node has no users. A permission proves neither, because
     /// those of everybody apply with any credentials.
+    #[crate::boxed]
     pub async fn verified_user(&self, credentials: &Credentials) -> Option<String> {
         self.inner.verified_user(credentials).await
     }

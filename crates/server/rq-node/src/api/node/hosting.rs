@@ -20,6 +20,7 @@ impl Node {
     ///
     /// # Errors
     /// The call should be repeated, here or on another node.
+    #[crate::boxed]
     pub async fn mount_call(&self, call: MountCall, route: &Route) -> Result<MountReply, Error> {
         self.inner.serving.hosting.call_mount(call, route).await
     }
@@ -28,6 +29,7 @@ impl Node {
     ///
     /// # Errors
     /// The request should be repeated, here or on another node.
+    #[crate::boxed]
     pub async fn mount_pages(
         &self,
         request: PagesRequest,
@@ -63,6 +65,7 @@ impl Node {
     }
 
     /// Records that the operator has chosen the data that this node, as the leader, has just restored.
+    #[crate::boxed]
     pub async fn record_restore(&self) {
         self.inner.serving.writes.hosting.after_restore().await;
     }
@@ -84,6 +87,7 @@ impl Node {
     ///
     /// # Errors
     /// The call should be repeated, here or on another node.
+    #[crate::boxed]
     pub async fn directory_call(
         &self,
         name: &str,

@@ -37,6 +37,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReplacementError`].
+    #[crate::boxed]
     pub async fn replace_database(
         &self,
         replacement: Replacement,
@@ -50,6 +51,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReplacementError`].
+    #[crate::boxed]
     pub async fn replace_database_unless_changed(
         &self,
         replacement: Replacement,
@@ -64,6 +66,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReplacementError`].
+    #[crate::boxed]
     pub async fn stage_database(
         &self,
         file: ScratchFile,
@@ -77,6 +80,7 @@ impl Node {
     ///
     /// # Errors
     /// The file is gone, or the leader cannot be reached.
+    #[crate::boxed]
     pub async fn renew_staged(&self, staged: StagedLoad, route: &Route) -> Result<(), Error> {
         self.inner.serving.loads.renew_staged(staged, route).await
     }
@@ -85,6 +89,7 @@ impl Node {
     ///
     /// # Errors
     /// The leader cannot be reached.
+    #[crate::boxed]
     pub async fn release_staged(&self, staged: StagedLoad, route: &Route) -> Result<(), Error> {
         self.inner.serving.loads.release_staged(staged, route).await
     }
@@ -93,6 +98,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReplacementError`].
+    #[crate::boxed]
     pub async fn commit_staged(
         &self,
         staged: StagedLoad,
@@ -107,6 +113,7 @@ impl Node {
     ///
     /// # Errors
     /// The cluster accepts no writes.
+    #[crate::boxed]
     pub async fn hold_writes(&self, id: NonZeroU64, route: &Route) -> Result<u64, Error> {
         self.inner.serving.loads.hold_writes(id, route).await
     }
@@ -126,6 +133,7 @@ impl Node {
     ///
     /// # Errors
     /// The leader cannot be reached.
+    #[crate::boxed]
     pub async fn release_writes(&self, id: NonZeroU64, route: &Route) -> Result<(), Error> {
         self.inner.serving.loads.release_writes(id, route).await
     }
@@ -133,6 +141,7 @@ impl Node {
     /// Runs a SQL script on a copy while the script is still being uploaded, and stores the run in `place`. Drop this
     /// future when the upload is complete, and pass the run to [`Replacement::Script`]. The future completes early with
     /// a statement's error, or with `None` if a write has invalidated the copy.
+    #[crate::boxed]
     pub async fn run_early(
         &self,
         text: &Path,
@@ -171,6 +180,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReplacementError`].
+    #[crate::boxed]
     pub async fn begin_with(&self, file: ScratchFile) -> Result<bool, ReplacementError> {
         self.inner.serving.loads.begin_with(file).await
     }

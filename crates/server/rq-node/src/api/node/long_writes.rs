@@ -25,6 +25,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`CancelError`].
+    #[crate::boxed]
     pub async fn cancel_write(
         &self,
         index: u64,

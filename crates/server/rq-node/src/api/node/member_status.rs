@@ -29,6 +29,7 @@ impl Node {
     ///
     /// # Errors
     /// The member is unreachable, rejects the credentials, or runs a version without this request.
+    #[crate::boxed]
     pub async fn member_status(
         &self,
         member: &Member,
@@ -52,6 +53,7 @@ impl Node {
     ///
     /// # Errors
     /// As for [`Self::member_status`].
+    #[crate::boxed]
     pub async fn member_statements(
         &self,
         member: &Member,

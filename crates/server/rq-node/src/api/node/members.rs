@@ -16,6 +16,7 @@ impl Node {
     ///
     /// # Errors
     /// A message for the operator; the process should exit with it.
+    #[crate::boxed]
     pub async fn form(&self, formation: &Formation) -> Result<(), String> {
         self.inner.control.membership.form(formation).await
     }
@@ -24,6 +25,7 @@ impl Node {
     ///
     /// # Errors
     /// No leader, no permission there, the last voter, or an unknown outcome.
+    #[crate::boxed]
     pub async fn remove(&self, name: &str, route: &Route) -> Result<Option<String>, Error> {
         let inner = self.open_inner()?;
         inner
@@ -41,6 +43,7 @@ impl Node {
     ///
     /// # Errors
     /// No leader, no permission there, no such member, the last voter, the leader itself, or an unknown outcome.
+    #[crate::boxed]
     pub async fn set_vote(
         &self,
         name: &str,
@@ -68,6 +71,7 @@ impl Node {
     ///
     /// # Errors
     /// This node is not the leader, the membership has changed, or the quorum needs the member.
+    #[crate::boxed]
     pub async fn change_member(
         &self,
         name: &str,
@@ -78,6 +82,7 @@ impl Node {
     }
 
     /// Waits until a request has to wait for a leader. Used to find out early why there is none.
+    #[crate::boxed]
     pub async fn leader_missed(&self) {
         self.inner().replication.router.leader_missed.notified().await;
     }
@@ -86,6 +91,7 @@ impl Node {
     ///
     /// # Errors
     /// No leader, no permission on the leader, or no eligible successor.
+    #[crate::boxed]
     pub async fn step_down(
         &self,
         target: Option<&str>,
@@ -102,6 +108,7 @@ impl Node {
 
     /// Waits until this node is removed from its cluster while it is the leader, then stops Raft. Its data can still be
     /// read at level none.
+    #[crate::boxed]
     pub async fn retire_when_removed(&self) {
         self.inner.control.membership.retire_when_removed().await;
     }

@@ -122,6 +122,7 @@ impl Node {
     ///
     /// # Errors
     /// The timeout expired, or the node is stopping.
+    #[crate::boxed]
     pub async fn wait_applied(&self, index: u64, timeout: Duration) -> Result<(), Error> {
         self.open_inner()?.state.progress.wait_applied(index, timeout).await
     }
@@ -131,6 +132,7 @@ impl Node {
     ///
     /// # Errors
     /// A failed sync, or the node has stopped.
+    #[crate::boxed]
     pub async fn snapshot(&self, trailing_logs: Option<u64>) -> Result<bool, Error> {
         let inner = self.open_inner()?;
         inner.base.metrics.user_snapshots.add(1);
@@ -142,6 +144,7 @@ impl Node {
     }
 
     /// Waits until the node stops because of a failure (a failed fsync, a corrupt file), and returns the reason.
+    #[crate::boxed]
     pub async fn stopped(&self) -> String {
         loop {
             if let Some(reason) = self.inner.state.progress.stopped() {
@@ -155,6 +158,7 @@ impl Node {
     ///
     /// # Errors
     /// No leader, or the timeout expired.
+    #[crate::boxed]
     pub async fn sync(&self, timeout: Duration) -> Result<(), Error> {
         self.inner.serving.reads.sync(timeout).await
     }
@@ -164,6 +168,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`CopyError`].
+    #[crate::boxed]
     pub async fn copy_database(
         &self,
         form: CopyForm,

@@ -75,6 +75,7 @@ impl Node {
     ///
     /// # Errors
     /// Each error says what is wrong and what to do; nothing was changed.
+    #[crate::boxed]
     pub async fn open(options: Options, mut environment: Environment) -> Result<Self, OpenError> {
         if let Some(release) = options.compatible_with {
             environment.rules = environment.rules.min(release.rules);
@@ -116,6 +117,7 @@ impl Node {
     }
 
     /// Refuses new work, finishes work in progress, and closes everything. May be called twice.
+    #[crate::boxed]
     pub async fn shutdown(&self) {
         let inner = &self.inner;
         inner.state.progress.begin_stopping();

@@ -57,6 +57,7 @@ impl Node {
     }
 
     /// Whether another node responds at this internode address.
+    #[crate::boxed]
     pub async fn is_reachable(&self, address: &str, timeout: Duration) -> bool {
         match self.inner().replication.client.metadata(address, timeout).await {
             Ok(_) => true,
@@ -66,6 +67,7 @@ impl Node {
 
     /// Whether a member of a cluster responds at this internode address, or a node that is still starting and may be
     /// one.
+    #[crate::boxed]
     pub async fn is_cluster_at(&self, address: &str, timeout: Duration) -> bool {
         match self.inner().replication.client.metadata(address, timeout).await {
             Ok(metadata) => metadata.cluster.is_some(),
@@ -113,12 +115,14 @@ impl Node {
     }
 
     /// Waits until a leader is known; forever on a node that has stopped.
+    #[crate::boxed]
     pub async fn leader_known(&self) {
         self.inner().control.membership.leader_known().await;
     }
 
     /// Waits for a leader as a write does: for as long as an election takes, but at most for `timeout`. Returns whether
     /// there is one.
+    #[crate::boxed]
     pub async fn finds_leader(&self, timeout: Duration) -> bool {
         let router = &self.inner().replication.router;
         let route = Route { credentials: None, forward: true, timeout, retries: 0 };
@@ -126,6 +130,7 @@ impl Node {
     }
 
     /// Waits until this node is the leader, or Raft has stopped. Returns whether it is the leader.
+    #[crate::boxed]
     pub async fn until_leader(&self) -> bool {
         let mut changes = self.inner().replication.consensus.changes();
         while !self.is_leader() {
@@ -141,6 +146,7 @@ impl Node {
     ///
     /// # Errors
     /// The node is stopping.
+    #[crate::boxed]
     pub async fn contact_members(
         &self,
         timeout: Duration,
@@ -174,6 +180,7 @@ impl Node {
     ///
     /// # Errors
     /// No leader is known, or the node is stopping.
+    #[crate::boxed]
     pub async fn contact_leader(&self, timeout: Duration, retries: u32) -> Result<Contact, Error> {
         let inner = self.open_inner()?;
         let leader = inner.replication.consensus.leader().ok_or(Error::LeaderNotFound)?;

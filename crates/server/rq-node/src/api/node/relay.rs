@@ -38,6 +38,7 @@ impl Node {
     /// # Errors
     /// [`Error::Membership`] if there is no such member, and [`Error::OutcomeUnknown`] if the request may have had an
     /// effect.
+    #[crate::boxed]
     pub async fn relay(&self, id: &str, step: RelayStep) -> Result<RelayedChunk, Error> {
         let client = &self.open_inner()?.replication.client;
         let member = self.members().into_iter().find(|member| member.id == id);

@@ -13,6 +13,7 @@ impl Node {
     ///
     /// # Errors
     /// This node is not parked at that entry, or a reachable node has applied it or still may.
+    #[crate::boxed]
     pub async fn skip_entry(&self, index: u64) -> Result<(), Error> {
         let checks = Arc::clone(&self.open_inner()?.control.checks);
         run_to_completion(async move { skipping::force(&checks, index).await }).await
@@ -23,6 +24,7 @@ impl Node {
     ///
     /// # Errors
     /// This node is not parked at such an entry, or a reachable node can provide its effect.
+    #[crate::boxed]
     pub async fn apply_entry(&self, index: u64) -> Result<(), Error> {
         upgrading::force(&self.open_inner()?.control.checks, index).await.map_err(Error::Membership)
     }
@@ -31,6 +33,7 @@ impl Node {
     ///
     /// # Errors
     /// There is no such member, a majority has outvoted it, or the transfer fails.
+    #[crate::boxed]
     pub async fn repair_from(&self, name: &str) -> Result<(), Error> {
         let inner = self.open_inner()?;
         let members = inner.replication.consensus.members();

@@ -45,6 +45,7 @@ const SETTINGS: [&str; 5] =
 
 impl Node {
     /// The write that this node has been applying for a second or more, unless the leader has finished it.
+    #[crate::boxed]
     pub async fn running_write(&self) -> Option<RunningWrite> {
         let inner = self.inner();
         let (entry, time) = inner.state.progress.entry_running_for(LONG_WRITE)?;

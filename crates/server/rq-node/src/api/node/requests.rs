@@ -364,7 +364,12 @@ impl Node {
     /// See [`Error`]; a failing statement is a result, not an error. [`Error::OutcomeUnknown`] if the leader's response
     /// to a write was lost, and this node could not find out the outcome within the route's timeout. Dropping the
     /// future does not undo a write that is in progress.
-    pub async fn run(&self, request: Request, route: &Route) -> Result<AcceptedRequest<'_>, Error> {
+    #[crate::boxed]
+    pub async fn run<'a>(
+        &'a self,
+        request: Request,
+        route: &Route,
+    ) -> Result<AcceptedRequest<'a>, Error> {
         let inner = self.open_inner()?;
         inner.state.progress.check_has_initial_database()?;
         if request.statements.iter().any(|statement| reads_pages(&statement.sql, request.kind)) {
@@ -439,6 +444,7 @@ impl Node {
     ///
     /// # Errors
     /// No connection is available.
+    #[crate::boxed]
     pub async fn check(&self, sql: &str) -> Result<Option<String>, Error> {
         self.open_inner()?.serving.reads.check(sql).await
     }

@@ -42,6 +42,7 @@ impl Node {
     ///
     /// # Errors
     /// [`Error::OutcomeUnknown`] if the request was sent and got no response. After any other error it has not run.
+    #[crate::boxed]
     pub async fn call_session_host(
         &self,
         id: &str,

@@ -25,6 +25,7 @@ impl Node {
     ///
     /// # Errors
     /// [`Error::Refused`] if the database must not be shrunk; see also [`Error`].
+    #[crate::boxed]
     pub async fn shrink(&self, call: ShrinkCall, route: &Route) -> Result<ShrinkProgress, Error> {
         let inner = self.open_inner()?;
         inner.base.options.check_own_database()?;

@@ -45,6 +45,7 @@ impl Session {
     ///
     /// # Errors
     /// The request as a whole failed.
+    #[crate::boxed]
     pub async fn execute_atomically(
         &mut self,
         statements: Vec<SessionStatement>,

@@ -160,6 +160,7 @@ impl Session {
     ///
     /// # Errors
     /// As [`Self::execute`], possibly after some rows.
+    #[crate::boxed]
     pub async fn stream(
         &mut self,
         statement: SessionStatement,
@@ -187,6 +188,7 @@ impl Session {
     ///
     /// # Errors
     /// As [`Self::execute`].
+    #[crate::boxed]
     pub async fn describe(
         &mut self,
         sql: &str,
