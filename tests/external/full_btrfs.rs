@@ -17,7 +17,7 @@ pub(crate) fn suites() -> Vec<Suite> {
     vec![
         suite("full_btrfs::the_last_byte_kills_no_node", || take_last_byte(false)),
         suite("full_btrfs::the_last_byte_kills_no_node_with_a_foreign_index", || {
-            take_last_byte(true)
+            take_last_byte(true);
         }),
         suite("full_btrfs::uploads_to_another_subvolume_refuse_no_write", uploads_stop),
     ]

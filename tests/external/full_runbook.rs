@@ -1,7 +1,7 @@
 //! Follows the runbook `full-disk` on a file system that is really full, beside the features that
 //! also use the disk.
 
-use std::{fs, net::TcpListener};
+use std::{fs, net::TcpListener, path::Path};
 
 use rq_tests::{Mount, Node, Random, cluster::Disk, wait_until};
 use serde_json::json;
@@ -122,15 +122,13 @@ fn await_status(voter: &Node, desk: &Desk, refuses: bool) -> String {
     status
 }
 
-fn follow(file_system: FileSystem, features: &[Feature]) {
+fn voter_flags(
+    features: &[Feature],
+    webhook: &TcpListener,
+    archive: &Path,
+    backups: &Path,
+) -> Vec<String> {
     let has = |feature| features.contains(&feature);
-    let disk = match file_system {
-        FileSystem::Ext4 => Disk::create(1000 * MB).unwrap(),
-        FileSystem::Btrfs => Disk::create_btrfs(1000 * MB).unwrap(),
-    };
-    let (archive, backups) = (disk.path().join("archive"), disk.path().join("backups"));
-    // The webhook accepts connections, and never responds.
-    let webhook = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut flags = vec![format!("-limit-free-space={LIMIT}")];
     if has(Feature::WebhookThatIsDown) {
         flags.push(format!("-cdc-config=http://{}/", webhook.local_addr().unwrap()));
@@ -141,6 +139,42 @@ fn follow(file_system: FileSystem, features: &[Feature]) {
             json!({ "type": "file", "interval": "2s", "no_compress": true, "sub": location });
         flags.extend([format!("-archive={}", archive.display()), format!("-auto-backup={backup}")]);
     }
+    flags
+}
+
+/// Takes the free space as another program would, also whatever the node gives up.
+fn fill(disk: &Disk, voter: &Node) {
+    let mut refusals = 0;
+    wait_until("the disk stays full", || {
+        disk.allocate_all_but(LIMIT - 4 * MB);
+        let status = voter.post("/db/execute", r#"["INSERT INTO small VALUES (1)"]"#).status;
+        refusals = if status == 507 { refusals + 1 } else { 0 };
+        std::thread::sleep(std::time::Duration::from_millis(300));
+        refusals == 10
+    });
+}
+
+fn run_commands(voter: &Node, desk: &Desk) {
+    for command in runbook_commands() {
+        let (code, output) = desk.run(&format!("timeout 200 sh -c {}", quoted(&command)));
+        // A member that waits for a snapshot may be named once more, before it tries again.
+        let names_member = code == 6 && output.contains("still large on node late");
+        assert!(code == 0 || names_member, "{command}: {output}\n{}", voter.log());
+        let status = desk.run("rqctl status").1;
+        assert!(!status.contains("could not be applied"), "after {command}: {status}");
+    }
+}
+
+fn follow(file_system: FileSystem, features: &[Feature]) {
+    let has = |feature| features.contains(&feature);
+    let disk = match file_system {
+        FileSystem::Ext4 => Disk::create(1000 * MB).unwrap(),
+        FileSystem::Btrfs => Disk::create_btrfs(1000 * MB).unwrap(),
+    };
+    let (archive, backups) = (disk.path().join("archive"), disk.path().join("backups"));
+    // The webhook accepts connections, and never responds.
+    let webhook = TcpListener::bind("127.0.0.1:0").unwrap();
+    let flags = voter_flags(features, &webhook, &archive, &backups);
     let mut desk = Desk::new();
     let voter = start_voter(file_system, &disk, &flags, &mut desk);
 
@@ -163,15 +197,7 @@ fn follow(file_system: FileSystem, features: &[Feature]) {
     }
     await_status(&voter, &desk, false);
 
-    // Another program takes the space, also whatever the node gives up.
-    let mut refusals = 0;
-    wait_until("the disk stays full", || {
-        disk.allocate_all_but(LIMIT - 4 * MB);
-        let status = voter.post("/db/execute", r#"["INSERT INTO small VALUES (1)"]"#).status;
-        refusals = if status == 507 { refusals + 1 } else { 0 };
-        std::thread::sleep(std::time::Duration::from_millis(300));
-        refusals == 10
-    });
+    fill(&disk, &voter);
     if has(Feature::IdleReader) {
         begin_idle_read(&voter, "events");
     }
@@ -187,14 +213,7 @@ fn follow(file_system: FileSystem, features: &[Feature]) {
     );
     let stored_backup = fs::metadata(backups.join("db")).is_ok();
 
-    for command in runbook_commands() {
-        let (code, output) = desk.run(&format!("timeout 200 sh -c {}", quoted(&command)));
-        // A member that waits for a snapshot may be named once more, before it tries again.
-        let names_member = code == 6 && output.contains("still large on node late");
-        assert!(code == 0 || names_member, "{command}: {output}\n{}", voter.log());
-        let status = desk.run("rqctl status").1;
-        assert!(!status.contains("could not be applied"), "after {command}: {status}");
-    }
+    run_commands(&voter, &desk);
 
     await_status(&voter, &desk, false);
     assert_eq!(voter.value(OLD_EVENTS), 0);
@@ -213,16 +232,19 @@ fn follow(file_system: FileSystem, features: &[Feature]) {
     }
     if has(Feature::ArchiveAndBackups) {
         assert!(!stored_backup || backups.join("db").exists(), "a stored backup never gives way");
-        let restore =
-            format!("rm -f restored; rqctl restore run {}/ --to restored", archive.display());
-        wait_until("the archive has the purge", || {
-            desk.run(&restore).0 == 0
-                && shell(&desk.path("restored"), OLD_EVENTS).is_ok_and(|count| count.trim() == "0")
-        });
+        await_purge_in_archive(&desk, &archive);
     }
     wait_until("status reports no lack of space", || {
         let status = desk.run("rqctl status").1;
         !status.contains("of its disk for") && !status.contains("cannot catch up")
+    });
+}
+
+fn await_purge_in_archive(desk: &Desk, archive: &Path) {
+    let restore = format!("rm -f restored; rqctl restore run {}/ --to restored", archive.display());
+    wait_until("the archive has the purge", || {
+        desk.run(&restore).0 == 0
+            && shell(&desk.path("restored"), OLD_EVENTS).is_ok_and(|count| count.trim() == "0")
     });
 }
 
