@@ -465,7 +465,7 @@ fn container_steps(own: &ListedMember, advice: RestoreAdvice) -> Vec<String> {
 fn service_start_steps(service: &Service<'_>, own: &ListedMember) -> Vec<String> {
     vec![
         format!(
-            "1. Start node {}. If {}/rqd.toml has the key join but not bootstrap-expect, first comment that line out:",
+            "1. Start node {}. If {}/rqd.toml has the key join but not bootstrap-expect, comment that line out until the other nodes have joined:",
             own.id,
             service.config_directory()
         ),
