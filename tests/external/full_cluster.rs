@@ -235,7 +235,11 @@ fn the_runbook_frees_disks_that_the_application_has_filled() {
         wait_until("the disk is resized", || try_resize(disk, used_bytes(disk).max(110 * MB)));
     }
     for disk in &cluster.disks {
-        wait_until("the disks are equal", || try_resize(disk, 110 * MB));
+        // A node keeps its WAL if it has just freed other space, so its disk must keep shrinking.
+        wait_until("the disks are equal", || {
+            let used = used_bytes(disk);
+            try_resize(disk, used.max(110 * MB)) && used <= 110 * MB
+        });
     }
     let has_ended = AtomicBool::new(false);
     let (stored, refused) = (AtomicU64::new(0), AtomicU64::new(0));
