@@ -26,7 +26,7 @@ use crate::Error;
 /// The initial and the maximum delay after a failed file. The delay doubles after each failure.
 const DELAYS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(300));
 
-/// A spooled file is read in pieces of this size.
+/// A spooled file is read in chunks of this size.
 const COPY_BYTES: usize = 256 << 10;
 
 const CANCELLED: &str = "the disk has no space for a temporary file, and an upload from the live database was \

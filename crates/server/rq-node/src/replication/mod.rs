@@ -26,7 +26,7 @@ pub(crate) struct ReplicationLayer {
 }
 
 impl ReplicationLayer {
-    /// Whether this node can apply writes. Other members and the tools rely on this one answer.
+    /// Whether this node can apply writes. Other members and the tools rely on this state.
     pub(crate) fn apply_state(&self, progress: &Progress) -> ApplyState {
         match self.receiver.obstacle(progress.applied().index) {
             Some(cause) => ApplyState::CannotApply {

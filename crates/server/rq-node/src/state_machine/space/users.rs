@@ -9,7 +9,7 @@ use crate::{Error, state_machine::StateLayer};
 
 /// Smaller users are not named.
 const NAMED_BYTES_MIN: u64 = 1 << 20;
-/// A user that gives way by itself is named only if it has this fraction of the largest one's size.
+/// A user that gives way automatically is named only if it has this fraction of the largest one's size.
 const NAMED_FRACTION: u64 = 10;
 
 impl StateLayer {
