@@ -10,6 +10,8 @@
 //! can leave a file that is newer than its WAL. Damage after the commit that the file has is harmless: those entries
 //! are applied again from the log.
 
+mod lost_header;
+
 use std::{
     ffi::OsString,
     fs::File,
@@ -63,6 +65,8 @@ struct Wal {
     last_mark: Option<Mark>,
     /// If no transaction is readable, the marks in the frames after the first invalid one.
     unreadable_marks: Option<(Mark, Mark)>,
+    /// Whether SQLite ignores the whole WAL, because its header is invalid.
+    has_invalid_header: bool,
 }
 
 impl Wal {
@@ -101,6 +105,9 @@ pub(crate) enum Pairing {
 /// The database or its WAL cannot be read.
 fn examine(path: &Path) -> io::Result<Pairing> {
     let Some(wal) = open_wal(path)? else { return Ok(Pairing::Matching) };
+    if wal.has_invalid_header && lost_header::has_partial_commit(path)? {
+        return Ok(Pairing::DamagedWal);
+    }
     let matching = if wal.has_other_commits { Pairing::Matching } else { Pairing::Untouched };
     if wal.last_mark.is_none() && wal.unreadable_marks.is_none() {
         return Ok(matching);
@@ -168,13 +175,17 @@ pub(crate) fn newest_header(path: &Path) -> io::Result<Option<Header>> {
 
 /// Reads the WAL next to the database at `path`; `None` if there is none.
 fn open_wal(path: &Path) -> io::Result<Option<Wal>> {
-    let mut wal = OsString::from(path);
-    wal.push("-wal");
-    match File::open(wal) {
+    match File::open(wal_path(path)) {
         Ok(file) => read_wal(&mut BufReader::with_capacity(1 << 20, file)).map(Some),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+fn wal_path(database: &Path) -> OsString {
+    let mut path = OsString::from(database);
+    path.push("-wal");
+    path
 }
 
 /// Reads the frames that SQLite would: those with matching salts and checksums.
@@ -185,6 +196,7 @@ fn read_wal(wal: &mut impl Read) -> io::Result<Wal> {
         has_other_commits: false,
         last_mark: None,
         unreadable_marks: None,
+        has_invalid_header: false,
     };
     let mut header = [0; 32];
     if !fill(wal, &mut header)? {
@@ -196,7 +208,7 @@ fn read_wal(wal: &mut impl Read) -> io::Result<Wal> {
     let page_size = number_at(&header, 8) as usize;
     let is_wal = magic & !1 == 0x377f_0682 && sum.matches_at(&header, 24);
     if !is_wal || !page_size.is_power_of_two() || !(512..=65536).contains(&page_size) {
-        return Ok(complete);
+        return Ok(Wal { has_invalid_header: true, ..complete });
     }
 
     let mut running = Marks::None;

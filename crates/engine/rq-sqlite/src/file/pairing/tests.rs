@@ -215,6 +215,30 @@ fn a_damaged_first_frame_is_refused_because_the_checkpoint_may_be_incomplete() {
 }
 
 #[test]
+fn a_damaged_header_is_refused_only_after_an_interrupted_checkpoint() {
+    let (directory, options) = partly_checkpointed();
+    let wal_path = directory.path().join("db.sqlite-wal");
+    let wal = fs::read(&wal_path).unwrap();
+    let finished = fs::read(&options.path).unwrap();
+    // The checkpoint has not reached the last page, which entry 12 or an earlier one has changed.
+    let mut interrupted = finished.clone();
+    let last_page = interrupted.len() - 4096;
+    interrupted[last_page..].fill(0);
+
+    for damaged_bytes in [17..18, 0..4096] {
+        let mut damaged = wal.clone();
+        damaged[damaged_bytes].iter_mut().for_each(|byte| *byte ^= 1);
+        fs::write(&wal_path, damaged).unwrap();
+        for (file, pairing) in
+            [(&finished, Pairing::Untouched), (&interrupted, Pairing::DamagedWal)]
+        {
+            fs::write(&options.path, file).unwrap();
+            assert_eq!(examine(&options.path).unwrap(), pairing);
+        }
+    }
+}
+
+#[test]
 fn a_vacuum_in_the_wal_does_not_hide_its_damage() {
     let mut bare = BareDatabase::new();
     bare.apply(1, "CREATE TABLE t (x)");
