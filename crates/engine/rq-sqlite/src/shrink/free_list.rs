@@ -5,7 +5,9 @@
 //!
 //! The *ordered* part of the list is the longest end in which each trunk holds pages of one region,
 //! and the regions ascend. SQLite changes only the first trunk, so that part lasts from one step to
-//! the next. A step reads every trunk, but decodes and rewrites only those that it changes.
+//! the next. A step reads every trunk, but decodes and rewrites only those that it changes. Reading
+//! fewer would need new apply rules: a step is refused if any trunk is malformed, or if the trunks
+//! together differ from the count in the header.
 
 use std::collections::BTreeMap;
 
