@@ -131,7 +131,7 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
     let leader = Node::builder().addresses(&http, &raft).flags(flags).errors_expected().spawn();
     wait_until("the leader downloads", || leader.log().contains("auto-restore: downloading"));
 
-    // One member has its backup at once, one gives up on it, and one was never to restore anything.
+    // One member has its backup at once, one gives up on it, and two have no backup to restore.
     let location = json!({ "dir": desk.path("missing"), "name": "db" });
     let optional = json!({ "type": "file", "continue_on_failure": true, "sub": location });
     let restoring =
@@ -140,6 +140,7 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
         (restoring(&file_store(&desk, "ready")), "auto-restore: downloaded"),
         (restoring(&optional.to_string()), "continuing with node startup anyway"),
         (vec!["-raft-non-voter".to_owned()], "successfully joined"),
+        (Vec::new(), "successfully joined"),
     ];
     let members = members.map(|(flags, line)| {
         let member = Node::builder().flags(flags).flags(["-join", &raft]).errors_expected().spawn();
@@ -147,8 +148,10 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
         member
     });
     let local_read = "/db/query?level=none&q=SELECT+1";
-    // The replica refuses even before its leader has told it of the restore.
-    assert!(members[2].get(local_read).text().contains("not ready"));
+    // A new member refuses even before its leader has told it of the restore.
+    for member in members[2..].iter().rev() {
+        assert!(member.get(local_read).text().contains("not ready"));
+    }
 
     let steps = ["BEGIN", "SELECT count(*) FROM sqlite_schema"];
     let steps = steps.map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));

@@ -74,9 +74,13 @@ pub(super) fn expect(config: &Config, node: &Node) {
         return;
     }
     node.set_awaits_initial_database(is_wanted);
-    // A new read replica usually has no flag for the restore, so only its leader can tell it.
-    let is_new_replica = config.cluster.replica && node.members().is_empty();
-    node.set_lacks_initial_database(is_wanted || is_new_replica);
+    // A node that only joins needs no flag for the restore, so only its leader can tell it.
+    let only_joins = config.cluster.replica
+        || matches!(
+            config.cluster.forming,
+            Forming::Join { .. } | Forming::Discovered { expect: 0, .. }
+        );
+    node.set_lacks_initial_database(is_wanted || (only_joins && node.members().is_empty()));
     tokio::spawn(wait_for_leader_to_serve(node.clone(), is_wanted));
 }
 
