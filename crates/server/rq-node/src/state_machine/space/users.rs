@@ -69,7 +69,9 @@ impl StateLayer {
 
     fn database_user(&self) -> DiskUser {
         let size = self.engine.readers.size().unwrap_or_default();
-        let remedy = if is_worth_shrinking(size.total - size.used, size.total) {
+        let remedy = if self.progress.apply_state().obstacle().is_some() {
+            "free other space first, because this node applies no deletion and no shrink until then"
+        } else if is_worth_shrinking(size.total - size.used, size.total) {
             "return its free pages: rqctl shrink"
         } else {
             "delete rows with rqctl batch, and then run rqctl shrink"
