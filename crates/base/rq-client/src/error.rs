@@ -130,6 +130,7 @@ pub(crate) struct UntrustedCertificate;
 impl Miss {
     /// Whether no trusted CA has signed the host's certificate.
     pub fn is_untrusted(&self) -> bool {
+        // Programs construct this released type, so it cannot get a field for the cause.
         self.reason.contains(&UntrustedCertificate.to_string())
     }
 }

@@ -68,6 +68,12 @@ pub fn is_unknown_fill(message: &str) -> bool {
         || message.contains("malformed request for the history")
 }
 
+/// Whether a host's fault is only that it is pulling an image. The released protocol of hosts, which
+/// older leaders relay, has no code for faults.
+pub fn is_still_pulling(fault: &str) -> bool {
+    fault.starts_with("it is still pulling")
+}
+
 /// Whether an `rqd` has refused to start, because it is too old for the value of `-stay-compatible`.
 pub fn refuses_stay_compatible(message: &str) -> bool {
     message.contains("stay-compatible")

@@ -129,9 +129,7 @@ impl Context {
         result.map_err(|mut failure| {
             let may_be_blocked =
                 matches!(failure.exit, Exit::NotReady | Exit::OutcomeUnknown | Exit::TimedOut);
-            if let Some(write) = current.filter(|_| may_be_blocked)
-                && !failure.message.contains("long write")
-            {
+            if let Some(write) = current.filter(|_| may_be_blocked) {
                 failure.message += &format!("\nNote: {}", long_write::describe(&write));
             }
             failure

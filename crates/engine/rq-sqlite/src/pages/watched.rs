@@ -95,11 +95,6 @@ struct OpenDatabase {
 }
 
 impl WatchedDatabase {
-    /// Whether an error in the status of an archive is about the state of the watched file.
-    pub fn is_file_error(message: &str) -> bool {
-        message.contains(OPERATION)
-    }
-
     /// Opens the database.
     ///
     /// # Errors
@@ -527,15 +522,4 @@ fn refusal(message: &str) -> PageReadError {
 fn unusable_file(message: &str) -> LocalError {
     let (doing, message) = (OPERATION.to_owned(), message.to_owned());
     LocalError { kind: LocalKind::Io, doing, message, code: ffi::SQLITE_CANTOPEN }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_error_about_the_file_is_recognized_by_its_text() {
-        assert!(WatchedDatabase::is_file_error(&refusal(REPLACED).to_string()));
-        assert!(!WatchedDatabase::is_file_error("the store is unreachable"));
-    }
 }

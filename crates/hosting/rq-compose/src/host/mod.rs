@@ -40,12 +40,9 @@ use rq_supervisor::{
 };
 use rq_terminal::failure::{Exit, Failure};
 
+pub use self::reports::{DeploymentSummary, HostSettings, Revisions, RunReport};
 use self::reports::{
     NO_VARIABLES, READINESS, RUN_REPORT, Readiness, SETTINGS, STARTED, WANTED, deployment_file,
-};
-pub use self::{
-    pulling::StillPulling,
-    reports::{DeploymentSummary, HostSettings, Revisions, RunReport},
 };
 use crate::{
     docker::{Docker, failed_at},

@@ -1,36 +1,28 @@
-//! The fault of a host that is only waiting for a registry. The cluster stores faults as text.
+//! The fault of a host that is only waiting for a registry.
 
 use std::fmt;
 
-/// Released versions send and expect this prefix.
-const PREFIX: &str = "it is still pulling";
-
 /// A host cannot take over until it has pulled an image.
 #[derive(Clone, Copy, Debug)]
-pub struct StillPulling<'a> {
+pub(super) struct StillPulling<'a> {
     pub(super) tag: &'a str,
-}
-
-impl StillPulling<'_> {
-    /// Whether a host's fault is this one.
-    pub fn matches(fault: &str) -> bool {
-        fault.starts_with(PREFIX)
-    }
 }
 
 impl fmt::Display for StillPulling<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{PREFIX} {}", self.tag)
+        write!(f, "it is still pulling {}", self.tag)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use rq_text::older_releases::is_still_pulling;
+
     use super::*;
 
     #[test]
-    fn a_running_pull_differs_from_a_failed_one() {
-        assert!(StillPulling::matches(&StillPulling { tag: "nginx" }.to_string()));
-        assert!(!StillPulling::matches("nginx cannot be pulled"));
+    fn a_running_pull_keeps_its_released_phrase() {
+        assert!(is_still_pulling(&StillPulling { tag: "nginx" }.to_string()));
+        assert!(!is_still_pulling("nginx cannot be pulled"));
     }
 }

@@ -280,7 +280,9 @@ impl WatchedFile {
             task(Task::Maintain).failure.as_ref().map(message).or(archive.upkeep_error);
         self.shared.progress.set_failing(archive.error.is_some());
         archive.behind_since = archive.behind_since.or(task(Task::Record).requested);
-        FileStatus { archive, progress }
+        let has_database_error =
+            failure.is_some_and(|failure| failure.progress == FileProgress::DatabaseFails);
+        FileStatus { archive, progress, has_database_error }
     }
 
     pub(super) fn is_in_directory(&self) -> bool {

@@ -77,6 +77,8 @@ pub struct FileStatus {
     pub archive: Status,
     /// How far archiving has come.
     pub progress: FileProgress,
+    /// Whether the last attempt to archive has failed because of the database, not of the store.
+    pub has_database_error: bool,
 }
 
 /// How far the archiving of a database has come.
@@ -220,6 +222,7 @@ impl Watcher {
         let refused = |reason: &String| FileStatus {
             archive: Status { error: Some(reason.clone()), ..Status::default() },
             progress: FileProgress::Refused,
+            has_database_error: false,
         };
         self.files
             .iter()

@@ -6,7 +6,6 @@ use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,
 };
-use rq_text::recover::RecoverCommand;
 use serde_json::json;
 
 use crate::{
@@ -32,10 +31,7 @@ pub async fn skip(context: &Context, index: u64) -> Result<(), Failure> {
     {
         return Ok(());
     }
-    on_stopped_node(&client, RecoverCommand::Skip(index), async |node| {
-        node.skip_entry(index).await
-    })
-    .await?;
+    on_stopped_node(&client, async |node| node.skip_entry(index).await).await?;
     context.done(&format!("entry {index} was skipped"), &name, json!({ "skipped": index }))
 }
 
@@ -52,10 +48,7 @@ pub async fn apply(context: &Context, index: u64) -> Result<(), Failure> {
     if !context.agree_connected(&change, Some(&Danger::Severe(name.clone())), &requests).await? {
         return Ok(());
     }
-    on_stopped_node(&client, RecoverCommand::Apply(index), async |node| {
-        node.apply_entry(index).await
-    })
-    .await?;
+    on_stopped_node(&client, async |node| node.apply_entry(index).await).await?;
     context.done(
         &format!("the node continues with entry {index}"),
         &name,
@@ -63,11 +56,10 @@ pub async fn apply(context: &Context, index: u64) -> Result<(), Failure> {
     )
 }
 
-/// Sends a decision about an entry. If the host refuses it, sends it to a member whose status advises that `command`:
-/// behind one address, the operator cannot choose the node.
+/// Sends a decision about an entry. If the host refuses it, offers it to each member that advises a
+/// remedy: behind one address, the operator cannot choose the node.
 async fn on_stopped_node(
     client: &Client,
-    command: RecoverCommand<'_>,
     decide: impl AsyncFn(&Client) -> Result<(), Error>,
 ) -> Result<(), Failure> {
     let refusal = match decide(client).await {
@@ -75,13 +67,18 @@ async fn on_stopped_node(
         result => return Ok(result?),
     };
     let members = Cluster::survey(client).await.map(|cluster| cluster.members).unwrap_or_default();
-    let stopped = members.iter().find(|member| {
+    for member in &members {
         let mut impairments = member.state.iter().flat_map(|state| &state.impairments);
-        impairments.any(|impairment| {
-            impairment.remedy.as_ref().is_some_and(|remedy| command.is_in(remedy))
-        })
-    });
-    Ok(decide(&stopped.ok_or(refusal)?.client(client)?).await?)
+        if !impairments.any(|impairment| impairment.remedy.is_some()) {
+            continue;
+        }
+        match decide(&member.client(client)?).await {
+            // This member has not stopped at that entry either.
+            Err(error) if error.code() == Some(Code::Membership) => {}
+            result => return Ok(result?),
+        }
+    }
+    Err(refusal.into())
 }
 
 /// `recover repair`.

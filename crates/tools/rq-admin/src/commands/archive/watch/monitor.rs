@@ -93,7 +93,7 @@ impl Monitor {
 impl WatchState {
     /// Whether there are databases, and each has a current archive without a known fault.
     pub(super) fn is_well(&self) -> bool {
-        let is_well = |FileStatus { archive, progress }: &FileStatus| {
+        let is_well = |FileStatus { archive, progress, .. }: &FileStatus| {
             matches!(progress, FileProgress::Running | FileProgress::Complete)
                 && errors(archive).iter().all(Option::is_none)
                 && archive.proof.error.is_none()
@@ -128,7 +128,7 @@ impl WatchState {
             say(&format!("{name} was deleted; its archive stays"));
         }
         let new = Status::default();
-        for (name, FileStatus { archive: status, progress }) in &self.files {
+        for (name, FileStatus { archive: status, progress, has_database_error }) in &self.files {
             let about = |text: &str| {
                 if name.is_empty() { text.to_owned() } else { format!("{name}: {text}") }
             };
@@ -144,7 +144,7 @@ impl WatchState {
             {
                 match change {
                     (_, Some(error)) if is_newly_refused => terminal::warn(&about(error)),
-                    (earlier, Some(error)) if is_new_error(earlier, error) => {
+                    (earlier, Some(error)) if is_new_error(earlier, error, *has_database_error) => {
                         terminal::warn(&about(&format!("{error}; retrying")));
                     }
                     (Some(_), None) => say(&about("archiving has recovered")),
@@ -218,9 +218,8 @@ fn findings(status: &Status) -> Vec<String> {
 }
 
 /// The errors of a store vary with each attempt, so only another problem of the file itself counts as new.
-fn is_new_error(earlier: Option<&str>, error: &str) -> bool {
-    earlier
-        .is_none_or(|earlier| earlier != error && rq_sqlite::WatchedDatabase::is_file_error(error))
+fn is_new_error(earlier: Option<&str>, error: &str, is_about_file: bool) -> bool {
+    earlier.is_none_or(|earlier| is_about_file && earlier != error)
 }
 
 #[cfg(test)]
