@@ -1,7 +1,12 @@
 //! Follows the runbook `full-disk` on a file system that is really full, beside the features that
 //! also use the disk.
 
-use std::{fs, net::TcpListener, path::Path};
+use std::{
+    fs,
+    net::TcpListener,
+    path::Path,
+    time::{Duration, Instant},
+};
 
 use rq_tests::{Mount, Node, Random, cluster::Disk, wait_until};
 use serde_json::json;
@@ -16,6 +21,7 @@ use crate::{
     mount::{hosts, need_fuse, shell},
 };
 
+const TIMEOUT: Duration = Duration::from_secs(90);
 const MB: u64 = 1_000_000;
 const LIMIT: u64 = 32 * MB;
 /// 8 MB of events of one day, which is this many days ago.
@@ -110,16 +116,38 @@ fn start_replica(voter: &Node, id: &str, bytes: u64) -> (Node, Disk) {
     (builder.errors_expected().spawn(), disk)
 }
 
+/// Waits until the output of `status` meets a condition, and returns that output.
+fn watch_status(desk: &Desk, description: &str, mut condition: impl FnMut(&str) -> bool) -> String {
+    let start = Instant::now();
+    loop {
+        let status = desk.run("rqctl status").1;
+        if condition(&status) {
+            return status;
+        }
+        assert!(start.elapsed() < TIMEOUT, "status never {description}:\n{status}");
+    }
+}
+
 /// Waits until writes and `status` both show that writes are refused, or both that they are not.
 fn await_status(voter: &Node, desk: &Desk, refuses: bool) -> String {
-    let mut status = String::new();
-    wait_until(&format!("writes and status agree on refuses={refuses}"), || {
+    let status = watch_status(desk, &format!("agrees on refuses={refuses}"), |status| {
         let response = voter.post("/db/execute", r#"["INSERT INTO small VALUES (1)"]"#);
-        status = desk.run("rqctl status").1;
         (response.status == 507) == refuses && status.contains("Writes are refused") == refuses
     });
     assert!(!status.contains("Writes are blocked"), "{status}");
     status
+}
+
+/// Removes all earlier writes from the log, so that a new member needs a snapshot. One request is
+/// not enough: Raft postpones a purge while it sends those entries to a replica.
+fn purge_log(voter: &Node) {
+    let index = |key: &str| voter.get("/status").json()["store"]["raft"][key].as_u64().unwrap();
+    let last_write = index("last_log_index");
+    wait_until("the log is purged", || {
+        voter.execute(r#"["INSERT INTO small VALUES (1)"]"#);
+        voter.post("/snapshot?trailing_logs=1", "");
+        index("first_log_index") > last_write
+    });
 }
 
 fn voter_flags(
@@ -149,7 +177,7 @@ fn fill(disk: &Disk, voter: &Node) {
         disk.allocate_all_but(LIMIT - 4 * MB);
         let status = voter.post("/db/execute", r#"["INSERT INTO small VALUES (1)"]"#).status;
         refusals = if status == 507 { refusals + 1 } else { 0 };
-        std::thread::sleep(std::time::Duration::from_millis(300));
+        std::thread::sleep(Duration::from_millis(300));
         refusals == 10
     });
 }
@@ -189,10 +217,10 @@ fn follow(file_system: FileSystem, features: &[Feature]) {
         voter.execute(&json!([[EVENTS, days]]).to_string());
     }
     if has(Feature::MemberThatNeedsSnapshot) {
-        voter.post("/snapshot?trailing_logs=1", "");
+        purge_log(&voter);
         replicas.push(start_replica(&voter, "late", 80 * MB));
-        wait_until("status names the missing space", || {
-            desk.run("rqctl status").1.contains("node late cannot catch up")
+        watch_status(&desk, "names the missing space", |status| {
+            status.contains("node late cannot catch up")
         });
     }
     await_status(&voter, &desk, false);
@@ -234,8 +262,7 @@ fn follow(file_system: FileSystem, features: &[Feature]) {
         assert!(!stored_backup || backups.join("db").exists(), "a stored backup never gives way");
         await_purge_in_archive(&desk, &archive);
     }
-    wait_until("status reports no lack of space", || {
-        let status = desk.run("rqctl status").1;
+    watch_status(&desk, "reports no lack of space", |status| {
         !status.contains("of its disk for") && !status.contains("cannot catch up")
     });
 }

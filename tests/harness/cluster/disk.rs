@@ -97,12 +97,20 @@ impl Disk {
 
     /// Like [`Self::fill`], but only approximately, and without writing the data.
     pub fn allocate_all_but(&self, left: u64) {
-        // btrfs reports new data only after a sync.
-        self.sync();
-        let filled = self.filler().metadata().map_or(0, |file| file.len());
-        let length = filled + self.free().saturating_sub(left).max(1);
-        run("fallocate", &["--length", &length.to_string(), &text(&self.filler())]).expect("space");
-        self.sync();
+        loop {
+            // btrfs reports new data only after a sync.
+            self.sync();
+            let excess = self.free().saturating_sub(left);
+            if excess == 0 {
+                return;
+            }
+
+            // A node may be writing a backup meanwhile, so one large step could find no space.
+            let step = if excess > left / 4 { excess.div_ceil(2) } else { excess };
+            let offset = self.filler().metadata().map_or(0, |file| file.len());
+            let range = [format!("--offset={offset}"), format!("--length={}", step.max(4096))];
+            run("fallocate", &[&range[0], &range[1], &text(&self.filler())]).expect("space");
+        }
     }
 
     /// Writes everything back, so that the reported free space is current.
