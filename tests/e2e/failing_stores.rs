@@ -163,6 +163,10 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
         }
         let response = node.post("/v2/pipeline", json!({ "requests": steps }).to_string()).text();
         assert!(response.contains("not ready"), "{response}");
+
+        // Client libraries take a response without results for a success.
+        let response = node.post("/db/execute", r#"["CREATE TABLE early (v)"]"#).json();
+        assert_eq!(response["results"][0]["error"], "store not ready", "{response}");
     }
 
     desk.ok("cat ready/db > leader/db");
@@ -170,6 +174,16 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
         wait_until("the node is ready", || node.get("/readyz").status == 200);
         assert_eq!(node.value("SELECT v FROM t"), 7);
     }
+}
+
+#[test]
+fn a_node_that_has_not_joined_yet_refuses_writes_for_lack_of_a_leader() {
+    let (_, nobody) = rq_tests::free_addresses();
+    let flags = ["-join", &nobody, "-join-attempts=1000"];
+    let node = Node::builder().flags(flags).errors_expected().spawn();
+    wait_until("the node is open", || node.log().contains("failed to join"));
+    let response = node.post("/db/execute?timeout=1s", r#"["CREATE TABLE t (v)"]"#);
+    assert_eq!((response.status, response.text().trim()), (503, "leader not found"));
 }
 
 #[test]

@@ -87,6 +87,7 @@ pub(super) fn expect(config: &Config, node: &Node) {
 /// Keeps an empty node from serving while its leader has a restore pending. That includes a node
 /// for which no restore `is_wanted`, such as a read replica.
 async fn wait_for_leader_to_serve(node: Node, is_wanted: bool) {
+    let mut expects_restore = is_wanted;
     while !has_data(&node) {
         if node.is_leader() {
             if !is_wanted || !node.awaits_initial_database() {
@@ -94,7 +95,10 @@ async fn wait_for_leader_to_serve(node: Node, is_wanted: bool) {
             }
         } else if let Some(is_pending) = is_pending_on_leader(&node).await {
             if is_pending {
+                expects_restore = true;
                 node.set_lacks_initial_database(true);
+            } else if !expects_restore {
+                break;
             } else if node.sync(SYNC_TIMEOUT).await.is_ok() && !node.is_leader() {
                 // This node has whatever the leader has restored.
                 break;

@@ -62,12 +62,12 @@ fn text_status(error: &Error) -> StatusCode {
 }
 
 /// Whether the body of a failure has no results, as rqlite's has for the same or a similar error.
+/// `NotReady` is the exception: it lasts as long as a restore, and clients would lose all those writes.
 fn has_empty_results(error: &Error) -> bool {
     matches!(
         error,
         Error::Refused(Code::DisallowedPragma | Code::NotAuthorizedStatement, _)
             | Error::NotOpen
-            | Error::NotReady
             | Error::StaleRead
             | Error::DeadlineExceeded
             | Error::WaitTimeout { .. }

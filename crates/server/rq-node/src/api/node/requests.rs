@@ -1,6 +1,6 @@
 //! The entry point for writes and reads: runs a request on this node (`write`, `read`) or on the leader (`forward`).
 
-use std::{fmt, ops::ControlFlow, time::Duration};
+use std::{fmt, ops::ControlFlow, sync::atomic::Ordering, time::Duration};
 
 use rq_api::error::Code;
 use rq_security::Permission;
@@ -371,7 +371,10 @@ impl Node {
         route: &Route,
     ) -> Result<AcceptedRequest<'a>, Error> {
         let inner = self.open_inner()?;
-        inner.state.progress.check_has_initial_database()?;
+        // A node without a restore of its own forwards its writes, and checks only its local reads.
+        if inner.serving.writes.awaits_initial_database.load(Ordering::Relaxed) {
+            inner.state.progress.check_has_initial_database()?;
+        }
         if request.statements.iter().any(|statement| reads_pages(&statement.sql, request.kind)) {
             Box::pin(inner.permit_pages(route)).await?;
         }
