@@ -541,6 +541,19 @@ mod tests {
     }
 
     #[test]
+    fn a_broken_index_that_cannot_be_rebuilt_is_damage() {
+        prepare_library().unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("database");
+        let run = |sql: &str| Connection::open(&path).unwrap().execute_batch(sql).unwrap();
+        run("CREATE VIRTUAL TABLE f USING fts5(body, content=''); INSERT INTO f VALUES('x')");
+        assert_eq!(check(&path).unwrap(), CheckReport::default());
+
+        run("DELETE FROM f_data WHERE id > 10");
+        check(&path).unwrap_err();
+    }
+
+    #[test]
     fn corrupt_files_are_refused() {
         prepare_library().unwrap();
         let directory = tempfile::tempdir().unwrap();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use rq_sql::schema::TableDefinition;
 use rusqlite::Connection;
 
 /// What the check of an intact file could not verify.
@@ -51,6 +52,9 @@ impl CheckReport {
     /// Records one row of the check's result. Returns false if the row reports damage.
     pub(super) fn accept(&mut self, connection: &Connection, problem: &str) -> bool {
         if let Some(table) = stale_search_table(problem) {
+            if is_contentless(connection, table) {
+                return false;
+            }
             self.stale_search_tables.insert(table.to_owned());
             return true;
         }
@@ -76,6 +80,17 @@ fn stale_search_table(problem: &str) -> Option<&str> {
     }
     let message = problem.strip_prefix("unable to validate the inverted index for FTS")?;
     Some(message.split_once(" table main.")?.1.rsplit_once(": ")?.0)
+}
+
+/// Whether a full-text table has no rows from which to rebuild its index, which is then the only copy.
+fn is_contentless(connection: &Connection, table: &str) -> bool {
+    let sql = "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?1";
+    let Ok(definition) = connection.query_row(sql, [table], |row| row.get::<_, String>(0)) else {
+        return false;
+    };
+    let content =
+        TableDefinition::parse(&definition).and_then(|table| table.module_option("content"));
+    content.is_some_and(|name| name.is_empty())
 }
 
 /// The name of the index, if the problem is that its entries do not match the rows.
