@@ -187,7 +187,7 @@ impl Client {
 
     /// Returns a client whose changes and `strong` reads may wait this long for other writes, instead
     /// of the 30 seconds that a server allows by default. A shorter time has no effect, and neither has
-    /// any on a request with its own parameter `timeout`.
+    /// any on a request with its own parameter `timeout`. The wait ends if the host stops responding.
     #[must_use]
     pub fn with_server_timeout(self, timeout: Duration) -> Self {
         let default = Params::default().timeout.positive();

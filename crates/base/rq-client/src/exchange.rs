@@ -8,7 +8,7 @@ use reqwest::{
 };
 use rq_api::{headers, paths};
 use rustls::{AlertDescription, CertificateError, Error as TlsError};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{
     Effect, Error, Host, Request, Response, Upload,
@@ -42,7 +42,13 @@ pub(crate) async fn exchange(
     for _ in 0..=REDIRECTS_MAX {
         let is_stream = matches!(request.body, Upload::Stream(_));
         let began = Instant::now();
-        let response = send(client, &url, request, deadline).await;
+        // An upload notices by itself that the host has frozen.
+        let may_wait_long = client.server_timeout.is_some() && !is_stream;
+        let response = tokio::select! {
+            biased;
+            response = send(client, &url, request, deadline) => response,
+            failure = Box::pin(watch_host(client, host)), if may_wait_long => Err(failure),
+        };
         if let Some(trace) = client.trace {
             let outcome = match &response {
                 Ok(response) => response.status().to_string(),
@@ -81,6 +87,25 @@ pub(crate) async fn exchange(
         target: url.to_string(),
         reason: format!("more than {REDIRECTS_MAX} redirects; the servers redirect in a loop"),
     }))
+}
+
+/// Returns once the host has responded to nothing for the idle timeout. That tells a frozen host from
+/// one on which a request waits for a long write.
+async fn watch_host(client: &Client, host: &Host) -> Failure {
+    let silence = client.options.limits.silence;
+    let probe = Request::get(format!("{}?noleader", paths::READYZ));
+    let url = match host.url(&probe.target) {
+        Ok(url) => url,
+        Err(error) => return Failure::Final(error),
+    };
+    let mut responded = Instant::now();
+    while responded.elapsed() < silence {
+        sleep(silence / 4).await;
+        if send(client, &url, &probe, None).await.is_ok() {
+            responded = Instant::now();
+        }
+    }
+    Failure::Lost(format!("no response for {}", seconds(silence)))
 }
 
 /// Returns the target of a redirect, or the reason not to follow it.

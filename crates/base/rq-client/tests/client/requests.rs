@@ -50,6 +50,25 @@ async fn query(client: &Client) -> Result<(), Error> {
 }
 
 #[tokio::test]
+async fn a_long_write_is_awaited_only_while_its_host_responds() {
+    let slow = Server::start(|seen| {
+        if seen.line.starts_with("POST") {
+            std::thread::sleep(SILENCE * 2);
+        }
+        http_response("200 OK", RESULTS)
+    });
+    let frozen = Server::start(|_| vec![Step::Hold]);
+    let [slow, frozen] = [slow, frozen]
+        .map(|server| client(&[&server.address]).with_server_timeout(Duration::from_secs(3600)));
+
+    let (slow, frozen) = tokio::join!(execute(&slow), execute(&frozen));
+    slow.unwrap();
+    let error = frozen.unwrap_err();
+    assert_eq!(error.outcome(), Outcome::Unknown);
+    assert!(error.to_string().contains("no response for 2 s"), "{error}");
+}
+
+#[tokio::test]
 async fn statements_levels_and_results_are_exact() {
     let server = Server::start(|_| {
         http_response(
