@@ -131,9 +131,6 @@ pub(super) fn run(shared: &ServiceState) {
         }
         lock(&shared.status).proof = proof.clone();
         let is_due = every.is_some_and(|every| proof.is_due(every));
-        if !is_due {
-            shared.test_progress.set_failing(false);
-        }
         overdue = if is_due { overdue + 1 } else { 0 };
         let database = &shared.database;
         // A follower goes before the leader, and both before a node that has lacked the space.
@@ -144,6 +141,8 @@ pub(super) fn run(shared: &ServiceState) {
             || !database.is_ready()
             || !database.wait_archived(database.applied(), CATCH_UP_TIMEOUT)
         {
+            // The store has responded, and this node has no test to run.
+            shared.test_progress.set_failing(false);
             continue;
         }
         match claim_and_attempt(shared, proof, version.as_ref()) {
