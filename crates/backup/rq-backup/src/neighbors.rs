@@ -16,6 +16,9 @@ use crate::{
 /// Appended to the name of a backup, names the record of its last verification.
 pub const VERIFIED_SUFFIX: &str = ".verified";
 
+/// The extension that Prometheus requires of the file that `--metrics` writes.
+const METRICS_SUFFIX: &str = ".prom";
+
 /// How many files a warning names.
 const NAMED_FILES_MAX: usize = 3;
 
@@ -57,7 +60,9 @@ impl DirectoryEntry {
 
 /// Whether rq itself keeps such a file beside backups, or macOS does for each file.
 fn is_side_file(name: &str) -> bool {
-    [MANIFEST_SUFFIX, PIN_SUFFIX, VERIFIED_SUFFIX].iter().any(|suffix| name.ends_with(suffix))
+    [MANIFEST_SUFFIX, PIN_SUFFIX, VERIFIED_SUFFIX, METRICS_SUFFIX]
+        .iter()
+        .any(|suffix| name.ends_with(suffix))
         || [".upload-", "rq-check-", "._"].iter().any(|prefix| name.starts_with(prefix))
         || [METADATA_FILE, ".lock"].contains(&name)
         || (name.starts_with('.') && name.ends_with(".partial"))
