@@ -55,6 +55,8 @@ fn the_lines_that_are_printed_after_a_removal_form_the_cluster_again() {
 fn adding_a_host_prints_the_lines_for_all_voters() {
     let desk = Desk::new();
     desk.ok("rqctl init db1 db2");
+    desk.ok("rqctl init --add cache && echo 'raft-non-voter = true' >> prod/cache/rqd.toml");
     let output = desk.expect("rqctl init --add db3", 0, "bootstrap-expect = 3");
     assert_eq!(after(&output, "join = "), r#"["db1:4002", "db2:4002", "db3:4002"]"#);
+    assert!(!desk.ok("cat prod/db3/rqd.toml").contains("raft-non-voter"));
 }

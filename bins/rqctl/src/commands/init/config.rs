@@ -62,6 +62,11 @@ impl ExistingHost {
         Ok(Self { advertised, shared, directory: directory.to_owned() })
     }
 
+    /// Whether the node is a read replica.
+    pub(super) fn is_replica(&self) -> bool {
+        self.shared.get("raft-non-voter").and_then(Value::as_bool) == Some(true)
+    }
+
     /// The service that runs the node.
     pub(super) fn service(&self) -> Service<'_> {
         Service::of(self.shared.get("data-dir").and_then(Value::as_str).unwrap_or_default())

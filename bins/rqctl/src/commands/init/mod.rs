@@ -229,7 +229,8 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
     kubernetes::refuse_more_hosts(&existing)?;
     let existing =
         existing.iter().map(|it| ExistingHost::read(it)).collect::<Result<Vec<_>, _>>()?;
-    let Some(first) = existing.first() else {
+    let existing_voters = || existing.iter().filter(|host| !host.is_replica());
+    let Some(first) = existing_voters().next() else {
         let message = format!(
             "{} has no host directories: give --add the --name or --dir of an earlier init",
             directory.display()
@@ -246,7 +247,7 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
     if !context.agree(&format!("This adds {count} to {shown}"), None, &[])? {
         return Ok(());
     }
-    let members: Vec<_> = existing.iter().map(|host| host.advertised[1].clone()).collect();
+    let members: Vec<_> = existing_voters().map(|host| host.advertised[1].clone()).collect();
     let staging = staging(directory)?;
     for host in &args.nodes {
         let (staged, path) = (staging.path().join(&host.id), directory.join(&host.id));

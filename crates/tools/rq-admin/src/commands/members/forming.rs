@@ -56,7 +56,8 @@ pub(in crate::commands) fn review(cluster: &Cluster) -> Option<Problem> {
          again after losing all disks (on {})",
         outdated.join(", ")
     );
-    Some(Problem::new(what, advice(&voters)).rated(Check::Voters, Severity::Note))
+    let advice = format!("{}\n    This note remains until those nodes restart.", advice(&voters));
+    Some(Problem::new(what, advice).rated(Check::Voters, Severity::Note))
 }
 
 /// Whether a voter's settings differ from `voters`. Releases before 0.10.0 do not report theirs.
