@@ -450,6 +450,12 @@ fn a_damaged_follower_stops_vacuum_and_shrink() {
     let refusal = format!("node n{} reports that its database is damaged", member + 1);
     assert!(leader.post("/db/execute", r#"["VACUUM"]"#).text().contains(&refusal));
     assert!(leader.post("/db/shrink", "{}").text().contains(&refusal));
+
+    let mut desk = Desk::new();
+    desk.connect(leader);
+    let repair = format!("rqctl recover repair --from n{} --dry-run", member + 1);
+    let output = desk.run(&repair).1;
+    assert!(output.contains("every member would get that damage"), "{output}");
     cluster.stop(member);
     cluster.node(cluster.wait_leader()).execute(r#"["VACUUM"]"#);
 }

@@ -27,7 +27,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use self::verdict::{Verdict, verdict};
+use self::verdict::{Verdict, verdict_despite_damage};
 use crate::{
     base::{BaseLayer, observe::status::Explanation},
     control::consistency::repair::RepairInbox,
@@ -148,15 +148,18 @@ impl Checks {
         voters.retain(|member| member.voter);
         let probes = voters.iter().map(async |voter| {
             if voter.raft_id == self.base.identity.raft_id {
-                return own.clone();
+                return (own.clone(), false);
             }
             let address = self.base.identity.address(voter.raft_id, &voter.peer.raft_addr);
             let response = self.replication.client.metadata(&address, CONTACT_TIMEOUT).await.ok();
             let response = response
                 .filter(|it| it.raft_id == voter.raft_id && it.cluster == self.base.identity.id());
-            response.map(|metadata| metadata.checks).unwrap_or_default()
+            response.map(|metadata| (metadata.checks, metadata.is_damaged)).unwrap_or_default()
         });
-        let Some((index, verdict)) = verdict(&own, &join_all(probes).await) else { return };
+        let (checks, is_damaged): (Vec<_>, Vec<_>) = join_all(probes).await.into_iter().unzip();
+        let Some((index, verdict)) = verdict_despite_damage(&own, &checks, &is_damaged) else {
+            return;
+        };
         self.base.metrics.checks.add(1);
         let is_outvoted = matches!(verdict, Verdict::Outvoted(_));
         let is_new = self

@@ -17,7 +17,7 @@ pub(super) enum Verdict {
 }
 
 /// The newest check entry on which enough voters have reported, and the result of the comparison.
-pub(super) fn verdict(own: &Checks, voters: &[Checks]) -> Option<(u64, Verdict)> {
+fn verdict(own: &Checks, voters: &[Checks]) -> Option<(u64, Verdict)> {
     own.iter().rev().find_map(|(index, own)| {
         let votes: Vec<_> = voters.iter().map(|voter| voter.get(index)).collect();
         let wins = |vote: &Option<_>| {
@@ -35,9 +35,47 @@ pub(super) fn verdict(own: &Checks, voters: &[Checks]) -> Option<(u64, Verdict)>
     })
 }
 
+/// Like [`verdict`], but the voters that report damage cannot help to outvote this node. Such a voter
+/// may have sent its wrong pages to another one in a snapshot.
+pub(super) fn verdict_despite_damage(
+    own: &Checks,
+    voters: &[Checks],
+    is_damaged: &[bool],
+) -> Option<(u64, Verdict)> {
+    let (index, result) = verdict(own, voters)?;
+    if !matches!(result, Verdict::Outvoted(_)) {
+        return Some((index, result));
+    }
+
+    let mut trusted = voters.to_vec();
+    for (checks, is_damaged) in trusted.iter_mut().zip(is_damaged) {
+        if *is_damaged {
+            checks.clear();
+        }
+    }
+    match verdict(own, &trusted) {
+        outvoted @ Some((_, Verdict::Outvoted(_))) => outvoted,
+        _ => Some((index, Verdict::Split)),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_majority_that_needs_a_damaged_voter_repairs_nothing() {
+        let (own, other) = (Checks::from([(20, 2)]), Checks::from([(20, 7)]));
+        let voters = [own.clone(), other.clone(), other];
+        for (is_damaged, expected) in [
+            ([false, false, false], Verdict::Outvoted(1)),
+            ([true, false, false], Verdict::Outvoted(1)),
+            ([false, true, false], Verdict::Split),
+        ] {
+            let found = verdict_despite_damage(&own, &voters, &is_damaged);
+            assert_eq!(found, Some((20, expected)), "{is_damaged:?}");
+        }
+    }
 
     #[test]
     fn only_a_majority_of_all_voters_decides() {

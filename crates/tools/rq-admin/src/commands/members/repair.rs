@@ -2,9 +2,10 @@
 
 use rq_api::{error::Code, paths};
 use rq_client::{Client, Error};
+use rq_health::ImpairmentKind;
 use rq_terminal::{
     failure::{Exit, Failure},
-    terminal::Danger,
+    terminal::{Danger, warn},
 };
 use serde_json::json;
 
@@ -85,8 +86,16 @@ async fn on_stopped_node(
 #[crate::boxed(?Send)]
 pub async fn repair(context: &Context, from: &str) -> Result<(), Failure> {
     let client = context.client()?;
-    let cluster = Cluster::list(&client).await?;
-    let source = &cluster.member(from)?.node.id;
+    let cluster = Cluster::survey(&client).await?;
+    let source = cluster.member(from)?;
+    let mut impairments = source.state.iter().flat_map(|state| &state.impairments);
+    if impairments.any(|impairment| impairment.kind == ImpairmentKind::Damaged) {
+        warn(&format!(
+            "node {from} reports that its database is damaged, and every member would get that damage; \
+             name a healthy node"
+        ));
+    }
+    let source = &source.node.id;
     let others: Vec<_> =
         cluster.members.iter().filter(|member| member.node.id != *source).collect();
     if others.is_empty() {
