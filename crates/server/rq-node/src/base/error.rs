@@ -341,8 +341,8 @@ pub enum OpenError {
     /// The database lacks entries that have been purged from the log.
     #[error(
         "{} {}, but the log begins after entry {purged}: acknowledged writes would be missing. The file was removed \
-         or replaced by an older one: bring it back with its -wal file, or move the directory aside and restore a \
-         backup. If there is a rescued.sqlite, remove the -wal and -shm files and rename it to db.sqlite instead",
+         or replaced by an older one, or its WAL is damaged: bring it back with its -wal file, or move the directory \
+         aside and restore a backup. If there is a rescued.sqlite, remove the -wal and -shm files and rename it to db.sqlite instead",
         path.display(), reach(*applied)
     )]
     DatabaseBehind {
