@@ -33,6 +33,12 @@ fn every_job_that_hangs_is_reported_until_it_continues() {
     wait_until("the archive is written", || desk.path("archive/rq/proof.json").exists());
     assert_eq!(count(0), 4);
 
+    desk.ok("sqlite3 app.db 'PRAGMA journal_mode = WAL; CREATE TABLE t (x)'");
+    desk.ok("rqctl archive watch app.db followed --once");
+    let following = ["-follow-archive", &desk.name("followed")];
+    let mut follower = Node::builder().flags(following).errors_expected().start();
+    desk.ok("mkfifo hung; mv hung followed/rq/head.json");
+
     let lock = File::open(desk.path("archive/rq/.lock")).unwrap();
     lock.lock().unwrap();
     // After the write, a restore test would wait for the archive instead of the store.
@@ -51,6 +57,12 @@ fn every_job_that_hangs_is_reported_until_it_continues() {
     assert_eq!(node.get("/readyz").status, 200);
     wait_until("the stall is logged", || node.log().contains("the automatic backup is stalled"));
     desk.ok("rqctl store check backups --timeout 10s");
+
+    let follower_status = format!("rqctl status --host {}", follower.http_addr());
+    wait_until("the follower reports its store", || {
+        desk.run(&follower_status).1.contains("following the archive is failing")
+    });
+    follower.kill();
 
     // Only the endpoint of the changes still hangs.
     drop(lock);

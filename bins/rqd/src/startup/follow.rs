@@ -8,6 +8,7 @@ use std::{
 
 use jiff::Timestamp;
 use rq_archive::{Archive, At, Error, Mirror};
+use rq_blob::JobProgress;
 use rq_http::{FollowedArchive, NodeSlot};
 use rq_node::Node;
 use tokio::sync::watch;
@@ -32,7 +33,15 @@ pub(super) async fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Resu
     let url = archive.to_string();
     let (status, shown) =
         watch::channel(FollowedArchive { url: url.clone(), ..FollowedArchive::default() });
-    slot.show_followed_archive(move || shown.borrow().clone());
+    let progress = JobProgress::default();
+    let archive = archive.observed_by(&progress);
+    slot.show_followed_archive(move || {
+        let mut status = shown.borrow().clone();
+        if let Some(seconds) = progress.stalled_seconds() {
+            status.error = Some(format!("the store has made no progress for {seconds} s"));
+        }
+        status
+    });
     let (follower, config) =
         (ArchiveFollower { archive, node: node.clone(), status }, config.clone());
     let opening = tokio::task::spawn_blocking(move || {

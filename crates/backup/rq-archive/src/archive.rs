@@ -112,7 +112,8 @@ impl Archive {
     }
 
     /// The same archive, whose operations are the steps of `job`.
-    pub(crate) fn observed_by(&self, job: &JobProgress) -> Self {
+    #[must_use]
+    pub fn observed_by(&self, job: &JobProgress) -> Self {
         Self { store: job.observe(Arc::clone(&self.store)), ..self.clone() }
     }
 
