@@ -94,6 +94,8 @@ pub(crate) struct Engine {
     reclaim_check: Mutex<(tokio::time::Instant, u64)>,
     /// Whether the last attempt to empty the WAL for lack of space has failed.
     has_kept_wal: AtomicBool,
+    /// Whether the last checkpoint has failed.
+    has_failed_checkpoint: AtomicBool,
     /// The size of the database at the last check for reclaimable space.
     checked_size: AtomicU64,
     /// Whether a shrink waits for the database file to be truncated.
@@ -156,6 +158,7 @@ impl Engine {
             is_pinned: AtomicBool::new(false),
             reclaim_check: Mutex::new((tokio::time::Instant::now(), 0)),
             has_kept_wal: AtomicBool::new(false),
+            has_failed_checkpoint: AtomicBool::new(false),
             checked_size: AtomicU64::new(0),
             is_truncation_requested: AtomicBool::new(false),
             applier: Arc::new(applier),
@@ -214,6 +217,11 @@ impl Engine {
     /// Whether something has kept the node from emptying its WAL for lack of space.
     pub(crate) fn has_kept_wal(&self) -> bool {
         self.has_kept_wal.load(Ordering::Relaxed)
+    }
+
+    /// Whether the last checkpoint has failed, as it does when the database file cannot grow.
+    pub(crate) fn has_failed_checkpoint(&self) -> bool {
+        self.has_failed_checkpoint.load(Ordering::Relaxed)
     }
 
     /// Another process that has the database open.
@@ -346,7 +354,9 @@ impl Engine {
     fn run_checkpoint(&self, growth_max: u64, file_bytes_max: u64) {
         let began = Instant::now();
         self.metrics.checkpoints.add(1);
-        if let Err(error) = self.checkpoint(growth_max, file_bytes_max) {
+        let result = self.checkpoint(growth_max, file_bytes_max);
+        self.has_failed_checkpoint.store(result.is_err(), Ordering::Relaxed);
+        if let Err(error) = result {
             self.durability.record_failure(&error);
             self.metrics.checkpoint_errors.add(1);
             // A checkpoint is repeated many times a second, and the log may be on the full disk too.

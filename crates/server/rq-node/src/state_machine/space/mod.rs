@@ -120,12 +120,17 @@ impl DiskSpace {
     }
 }
 
-/// The size of the files below a directory, without holes. No file is opened, so SQLite keeps its locks.
+/// The size of the files below a directory, without holes.
 fn allocated_bytes(directory: &Path) -> u64 {
+    sum_of_files(directory, |file| file.len().min(file.blocks() * 512))
+}
+
+/// Adds the sizes of the files below a directory. No file is opened, so SQLite keeps its locks.
+fn sum_of_files(directory: &Path, size: fn(&fs::Metadata) -> u64) -> u64 {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let sizes = entries.map(|entry| match entry.metadata() {
-        Ok(metadata) if metadata.is_dir() => allocated_bytes(&entry.path()),
-        Ok(metadata) => metadata.len().min(metadata.blocks() * 512) / metadata.nlink().max(1),
+        Ok(metadata) if metadata.is_dir() => sum_of_files(&entry.path(), size),
+        Ok(metadata) => size(&metadata) / metadata.nlink().max(1),
         Err(_) => 0,
     });
     sizes.sum()

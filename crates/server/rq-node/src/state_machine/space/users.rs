@@ -1,10 +1,10 @@
 //! Tells an operator what takes the space of a full disk, and how to get that space back.
 
-use std::path::Path;
+use std::{os::unix::fs::MetadataExt as _, path::Path};
 
 use rq_api::disk::{DiskUser, is_worth_shrinking};
 
-use super::allocated_bytes;
+use super::{allocated_bytes, sum_of_files};
 use crate::{Error, state_machine::StateLayer};
 
 /// Smaller users are not named.
@@ -24,8 +24,9 @@ impl StateLayer {
         let database = self.database_user();
         let undelivered = self.changes.undelivered_bytes();
         let temporary = self.space.directories.iter().map(|path| allocated_bytes(path)).sum();
-        let (own, log_bytes) =
-            (allocated_bytes(directory), allocated_bytes(&directory.join("raft")));
+        // XFS allocates blocks beyond the end of a growing file, and those are the node's too.
+        let with_reserve = |path: &Path| sum_of_files(path, |file| file.blocks() * 512);
+        let (own, log_bytes) = (with_reserve(directory), with_reserve(&directory.join("raft")));
         let used = self.space.gauge.total_bytes().unwrap_or(0).saturating_sub(disk.free);
 
         let mut users = vec![
@@ -83,6 +84,10 @@ impl StateLayer {
     fn wal_user(&self, bytes: u64) -> DiskUser {
         if !self.engine.has_kept_wal() {
             return DiskUser::default();
+        }
+        if self.engine.has_failed_checkpoint() {
+            let remedy = "free other space, which a checkpoint needs to enlarge the database file";
+            return DiskUser::new("the WAL, whose checkpoint fails", bytes, remedy);
         }
         let own_readers = "end the backup, the long read or the open transaction: rqctl query list, \
                            rqctl transaction list";
