@@ -54,6 +54,25 @@ fn every_format_is_restored_in_every_way() {
 }
 
 #[test]
+fn a_dump_with_the_statistics_of_another_build_is_restored() {
+    let (mut desk, node) = (Desk::new(), Node::builder().flags(["-node-id=1"]).start());
+    desk.connect(&node);
+    let dump = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\n\
+        INSERT INTO t VALUES(7);\nANALYZE sqlite_schema;\n\
+        INSERT INTO sqlite_stat4 VALUES('t','i','1 1','0 0','0 0',x'030909');\nCOMMIT;\n";
+    std::fs::write(desk.path("dump.sql"), dump).unwrap();
+    for command in [
+        "rqsh -f dump.sql",
+        "rqctl load dump.sql --confirm 1",
+        "rqctl restore run dump.sql --confirm 1",
+    ] {
+        desk.ok(command);
+        assert_eq!(node.value("SELECT a FROM t"), 7, "{command}");
+        node.execute(r#"["DROP TABLE t"]"#);
+    }
+}
+
+#[test]
 fn only_a_complete_dump_replaces_the_database() {
     let (mut desk, node) = (Desk::new(), Node::builder().flags(["-node-id=1"]).start());
     desk.connect(&node);

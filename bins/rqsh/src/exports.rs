@@ -1,8 +1,8 @@
 //! Handles what other programs write into their exports, when such a file runs as a script.
 
 use rq_sql::{
-    export::{creates_internal_table, name_after},
-    sqlite_messages::{is_missing_parent, is_reserved_name},
+    export::{creates_internal_table, inserts_unused_statistics, name_after},
+    sqlite_messages::{is_missing_object, is_missing_parent, is_reserved_name},
 };
 use rq_terminal::failure::{Exit, Failure};
 
@@ -25,6 +25,9 @@ pub(crate) fn judge_failure(statement: &str, mut failure: Failure) -> Result<(),
     let is_redundant = creates_internal_table(statement)
         || optional_table.is_some_and(|name| !name.starts_with("sqlite_"));
     if is_redundant && is_reserved_name(&failure.message) {
+        return Ok(());
+    }
+    if inserts_unused_statistics(statement) && is_missing_object(&failure.message) {
         return Ok(());
     }
     if is_missing_parent(&failure.message) {

@@ -40,6 +40,11 @@ pub fn creates_internal_table(statement: &str) -> bool {
     })
 }
 
+/// Whether a statement inserts statistics that only other builds of SQLite keep, and dump.
+pub fn inserts_unused_statistics(statement: &str) -> bool {
+    inserted_table(statement).is_some_and(|name| name == "sqlite_stat3" || name == "sqlite_stat4")
+}
+
 /// The table that a `CREATE TABLE` names, in lower case.
 pub fn created_table(statement: &str) -> Option<String> {
     name_after(statement, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"])

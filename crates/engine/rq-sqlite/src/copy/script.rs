@@ -7,7 +7,10 @@ use std::{io::Read, path::Path, sync::Mutex};
 
 use rq_sql::{
     classify::{Kind, kind},
-    export::{RECOVER_PREAMBLE, StorageSetting, creates_internal_table, storage_setting},
+    export::{
+        RECOVER_PREAMBLE, StorageSetting, creates_internal_table, inserts_unused_statistics,
+        storage_setting,
+    },
     schema::AlterColumn,
     split::{Segment, Splitter},
     token::{Token, tokens},
@@ -277,8 +280,9 @@ fn run(
     if !statement.is_empty
         && storage_setting(text) != Some(StorageSetting::Tuning)
         && let Err(error) = execute(connection, text, line, &mut position.keys)
-        // The name of an internal table is reserved, or SQLite has already created the table.
-        && !(error.local_kind().is_none() && creates_internal_table(text))
+        // The name of an internal table is reserved, SQLite has already created the table, or it has none.
+        && !(error.local_kind().is_none()
+            && (creates_internal_table(text) || inserts_unused_statistics(text)))
     {
         return Err(match error.local_kind() {
             Some(LocalKind::DiskFull) => ScriptError::DiskFull(line),

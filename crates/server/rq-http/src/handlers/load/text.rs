@@ -7,7 +7,10 @@ use rq_sql::sqlite_messages::is_missing_parent;
 use rq_sql::{
     Outcome,
     classify::{Kind, kind},
-    export::{RECOVER_PREAMBLE, creates_internal_table, has_keyword, name_after, storage_setting},
+    export::{
+        RECOVER_PREAMBLE, creates_internal_table, has_keyword, inserts_unused_statistics,
+        name_after, storage_setting,
+    },
     split::statements,
     token::tokens,
 };
@@ -62,7 +65,7 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
             name_after(span.text, &["CREATE", "VIRTUAL", "TABLE", "IF", "NOT", "EXISTS"])
                 .or_else(|| name_after(span.text, &["CREATE", "VIRTUAL", "TABLE"])),
         );
-        needs_copy |= creates_internal_table(span.text);
+        needs_copy |= creates_internal_table(span.text) || inserts_unused_statistics(span.text);
         let is_blank = match kind {
             Kind::Begin if !is_in_transaction => true,
             // An open savepoint needs the real COMMIT, which releases it.
