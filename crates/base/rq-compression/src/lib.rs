@@ -29,7 +29,8 @@ impl Compression {
     pub fn detect(head: &[u8]) -> Self {
         match head {
             [0x1f, 0x8b, ..] => Self::Gzip,
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Zstd,
+            // `pzstd` begins with a skippable frame.
+            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Self::Zstd,
             _ => Self::None,
         }
     }
@@ -158,6 +159,13 @@ mod tests {
             let reader = decompress(Cursor::new(compressed)).unwrap();
             assert_eq!(io::read_to_string(reader).unwrap().as_bytes(), data);
         }
+    }
+
+    #[test]
+    fn zstd_may_begin_with_a_skippable_frame() {
+        let skippable = vec![0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 0];
+        let file = Compression::Zstd.compress(skippable, |out| out.write_all(b"data")).unwrap();
+        assert_eq!(io::read_to_string(decompress(Cursor::new(file)).unwrap()).unwrap(), "data");
     }
 
     #[test]
