@@ -212,7 +212,8 @@ fn a_full_follower_stops_neither_a_batch_nor_a_shrink_and_joins_again() {
     let mut stuck = cluster.nodes.pop().unwrap();
     stuck.kill();
     std::fs::remove_dir_all(stuck.directory()).unwrap();
-    cluster.desk.ok("rqsh -c '.snapshot 1'");
+    let leader = cluster.desk.ok("rqctl leader show | grep -o 'http://[0-9.:]*'");
+    cluster.desk.ok(&format!("rqsh --host {} -c '.snapshot 1'", leader.trim()));
     let flags =
         ["-node-id", "n3", "-limit-free-space", "4MiB", "-join", cluster.nodes[0].raft_addr()];
     let replacement = cluster.disks[2].builder(&flags).start();
