@@ -177,13 +177,16 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
 }
 
 #[test]
-fn a_node_that_has_not_joined_yet_refuses_writes_for_lack_of_a_leader() {
+fn a_node_that_has_not_joined_yet_refuses_requests_for_lack_of_a_leader() {
     let (_, nobody) = rq_tests::free_addresses();
     let flags = ["-join", &nobody, "-join-attempts=1000"];
     let node = Node::builder().flags(flags).errors_expected().spawn();
     wait_until("the node is open", || node.log().contains("failed to join"));
-    let response = node.post("/db/execute?timeout=1s", r#"["CREATE TABLE t (v)"]"#);
-    assert_eq!((response.status, response.text().trim()), (503, "leader not found"));
+    for (route, statement) in [("execute", "CREATE TABLE t (v)"), ("query", "SELECT 2")] {
+        let response =
+            node.post(&format!("/db/{route}?timeout=1s"), json!([statement]).to_string());
+        assert_eq!((response.status, response.text().trim()), (503, "leader not found"), "{route}");
+    }
 }
 
 #[test]
