@@ -129,8 +129,11 @@ impl Context {
         result.map_err(|mut failure| {
             let may_be_blocked =
                 matches!(failure.exit, Exit::NotReady | Exit::OutcomeUnknown | Exit::TimedOut);
-            if let Some(write) = current.filter(|_| may_be_blocked) {
-                failure.message += &format!("\nNote: {}", long_write::describe(&write));
+            if may_be_blocked
+                && let Some(note) = current.as_ref().map(long_write::describe)
+                && !failure.message.contains(&note)
+            {
+                failure.message += &format!("\nNote: {note}");
             }
             failure
         })

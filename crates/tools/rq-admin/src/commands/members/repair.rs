@@ -57,25 +57,29 @@ pub async fn apply(context: &Context, index: u64) -> Result<(), Failure> {
     )
 }
 
-/// Sends a decision about an entry. If the host refuses it, offers it to each member that advises a
-/// remedy: behind one address, the operator cannot choose the node.
+/// Sends a decision about an entry. If the host refuses it, offers it to each member that has
+/// stopped: behind one address, the operator cannot choose the node.
 async fn on_stopped_node(
     client: &Client,
     decide: impl AsyncFn(&Client) -> Result<(), Error>,
 ) -> Result<(), Failure> {
-    let refusal = match decide(client).await {
+    let mut refusal = match decide(client).await {
         Err(error) if error.code() == Some(Code::Membership) => error,
         result => return Ok(result?),
     };
     let members = Cluster::survey(client).await.map(|cluster| cluster.members).unwrap_or_default();
     for member in &members {
         let mut impairments = member.state.iter().flat_map(|state| &state.impairments);
-        if !impairments.any(|impairment| impairment.remedy.is_some()) {
+        let has_stopped = impairments.any(|impairment| {
+            matches!(impairment.kind, ImpairmentKind::ApplyStalled | ImpairmentKind::Upgrading)
+                && impairment.remedy.is_some()
+        });
+        if !has_stopped {
             continue;
         }
         match decide(&member.client(client)?).await {
-            // This member has not stopped at that entry either.
-            Err(error) if error.code() == Some(Code::Membership) => {}
+            // The reason of a stopped member says more than that of the first host.
+            Err(error) if error.code() == Some(Code::Membership) => refusal = error,
             result => return Ok(result?),
         }
     }
