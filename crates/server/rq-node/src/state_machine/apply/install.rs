@@ -165,6 +165,7 @@ impl Worker {
         self.progress.set_possible_damage(None);
         if let Some(writer) = &self.writer {
             self.parking.reload_skips(writer);
+            self.progress.gauge.set_database_bytes(writer.database_bytes());
         }
         self.metrics.restores.add(1);
         Ok(state)

@@ -21,7 +21,7 @@ impl StateLayer {
             return Vec::new();
         }
 
-        let database = self.database_user();
+        let database = self.database_user(waits_for_space);
         let undelivered = self.changes.undelivered_bytes();
         let temporary = self.space.directories.iter().map(|path| allocated_bytes(path)).sum();
         // XFS allocates blocks beyond the end of a growing file, and those are the node's too.
@@ -68,9 +68,9 @@ impl StateLayer {
         users
     }
 
-    fn database_user(&self) -> DiskUser {
+    fn database_user(&self, waits_for_space: bool) -> DiskUser {
         let size = self.engine.readers.size().unwrap_or_default();
-        let remedy = if self.progress.apply_state().obstacle().is_some() {
+        let remedy = if waits_for_space {
             "free other space first, because this node applies no deletion and no shrink until then"
         } else if is_worth_shrinking(size.total - size.used, size.total) {
             "return its free pages: rqctl shrink"
