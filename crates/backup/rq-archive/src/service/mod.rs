@@ -174,6 +174,8 @@ struct ServiceState {
     needs_snapshot: AtomicBool,
     /// The pages that a restore test has found different, until the recorder has reread them.
     doubted_pages: Mutex<Option<PageSet>>,
+    /// The archive is a directory on the disk of the node.
+    shares_disk: AtomicBool,
     /// The head names another writer.
     is_taken: AtomicBool,
     is_stopped: AtomicBool,
@@ -273,6 +275,7 @@ impl ServiceState {
             status,
             needs_snapshot,
             doubted_pages: Mutex::default(),
+            shares_disk: AtomicBool::new(false),
             is_taken,
             is_stopped,
             is_head_outdated,
@@ -354,6 +357,7 @@ impl ServiceState {
             tracing::warn!(component = "archive", "{}: {warning}", self.archive);
         }
         lock(&self.status).store_warnings = warnings;
+        self.detect_shared_disk();
         Ok(())
     }
 

@@ -53,8 +53,17 @@ impl RetrySchedule {
     pub(super) fn record(&mut self, error: Option<&Error>, duration: Duration) {
         let former = self.failure.map_or(Duration::ZERO, |(_, delay)| delay);
         self.failure = error.map(|error| {
-            // An unreachable store fails early, so asking it often costs little.
-            let longest = if matches!(error, Error::Store(_)) { BACKOFF.1 } else { DELAYS.1 };
+            let longest = match error {
+                // Each attempt fills the disk again, so most of the time passes between attempts.
+                Error::Store(rq_blob::Error::File { source, .. })
+                    if source.kind() == io::ErrorKind::StorageFull =>
+                {
+                    (duration * 4).clamp(BACKOFF.1, DELAYS.1)
+                }
+                // An unreachable store fails early, so asking it often costs little.
+                Error::Store(_) => BACKOFF.1,
+                _ => DELAYS.1,
+            };
             (Instant::now(), (former * 2).max(duration).clamp(DELAYS.0, longest))
         });
     }
@@ -84,7 +93,22 @@ impl ServiceState {
     /// The space that a node needs to spool a file, and then to copy it to a directory on the same
     /// disk, with the margin that such an upload leaves.
     pub(super) fn bytes_to_spool(&self, file: &FilePlan) -> u64 {
-        if self.archive.is_directory() { file.bytes().saturating_mul(5) / 2 } else { file.bytes() }
+        if self.shares_disk.load(Ordering::Relaxed) {
+            file.bytes().saturating_mul(5) / 2
+        } else {
+            file.bytes()
+        }
+    }
+
+    /// Finds out whether the archive is on the node's disk. Only then would the node refuse an
+    /// upload that is larger than any disk.
+    pub(super) fn detect_shared_disk(&self) {
+        if self.archive.is_directory()
+            && let Some(writer) = self.database.writer()
+        {
+            let verdict = writer.guard_upload()(Path::new(&self.archive.to_string()), 0, u64::MAX);
+            self.shares_disk.store(verdict.is_err(), Ordering::Relaxed);
+        }
     }
 }
 
@@ -175,6 +199,9 @@ mod tests {
         assert_eq!(delays, [1, 2, 100, 200, 300].map(Some));
         let unreachable = Error::file(Path::new("store"))(io::ErrorKind::TimedOut.into());
         assert_eq!(delay_after(Some(&unreachable), 0), Some(5));
+        let full = Error::file(Path::new("store"))(io::ErrorKind::StorageFull.into());
+        let delays = [60, 60, 60, 60, 0].map(|seconds| delay_after(Some(&full), seconds));
+        assert_eq!(delays, [60, 120, 240, 240, 5].map(Some));
         assert_eq!(delay_after(None, 0), None);
     }
 }

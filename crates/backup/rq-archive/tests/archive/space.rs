@@ -184,6 +184,15 @@ fn large_files_are_streamed_while_the_database_grows_and_shrinks() {
 }
 
 #[test]
+fn a_file_for_another_disk_is_spooled_if_it_fits_once() {
+    let fixture = Fixture::new("");
+    let (disk, service) = SmallDisk::start(&fixture, 4_000_000);
+    let (_, content) = fixture.write(&service, "");
+    assert_eq!(fixture.restored(At::Latest).unwrap(), content);
+    assert_eq!(disk.streams.load(SeqCst), 0);
+}
+
+#[test]
 fn a_failed_stream_is_reported_and_repeated() {
     let mut fixture = Fixture::new("");
     let never = Duration::from_hours(24 * 50_000);
