@@ -255,6 +255,8 @@ impl<D: Database> Backups<D> {
                 _ = ticks.tick() => {}
             }
             if !self.database.is_leader() {
+                // The failed backup is now due on another node.
+                self.progress.set_failing(false);
                 continue;
             }
             let outcome = self.progress.begin().scope(self.round(&mut stop)).await;
