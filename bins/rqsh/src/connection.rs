@@ -177,7 +177,7 @@ impl Connection {
     /// Makes Ctrl-C interrupt the current operation instead of terminating the program.
     pub(crate) fn catch_interrupts(&mut self) {
         self.catches_interrupts = true;
-        signals::survive_interrupts();
+        signals::survive(Signal::Interrupt);
     }
 
     /// Whether Ctrl-C would have terminated the program, had a short write not been in progress.

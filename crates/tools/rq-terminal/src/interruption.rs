@@ -246,7 +246,7 @@ mod tests {
 
     /// Runs a command as the shell does, and returns the message of its failure.
     async fn failure_of(command: impl Future<Output = Result<(), Failure>>) -> String {
-        signals::survive_interrupts();
+        signals::survive(Signal::Interrupt);
         require_cleanup();
         let failure = run(command).await.unwrap_err();
         assert_eq!(failure.exit, Exit::Interrupted);

@@ -41,7 +41,8 @@ pub enum Signal {
 }
 
 impl Signal {
-    const ALL: [Self; 3] = [Self::Interrupt, Self::Hangup, Self::Terminate];
+    /// All signals.
+    pub const ALL: [Self; 3] = [Self::Interrupt, Self::Hangup, Self::Terminate];
 
     fn number(self) -> i32 {
         match self {
@@ -86,8 +87,8 @@ pub(crate) struct SignalState {
     /// For each signal, a flag that its handler sets.
     arrivals: [Arc<AtomicBool>; 3],
     pub(crate) actions: [Action; 3],
-    /// Whether Ctrl-C must never end the process.
-    survives_interrupts: bool,
+    /// For each signal, whether it must never end the process.
+    is_survived: [bool; 3],
     /// Cancelled while a signal is pending. Taking the signal renews the token for a second one.
     pub(crate) token: CancellationToken,
     /// How often the token has been renewed.
@@ -126,7 +127,7 @@ impl SignalState {
     }
 
     pub(crate) fn receive(&mut self, signal: Signal) {
-        let may_end_process = signal != Signal::Interrupt || !self.survives_interrupts;
+        let may_end_process = !self.is_survived[signal as usize];
         match self.actions[signal as usize] {
             Action::Ignore => return,
             Action::EndProcess if may_end_process => {
@@ -211,9 +212,9 @@ pub fn set_action(signal: Signal, action: Action) -> Action {
     std::mem::replace(&mut state().actions[signal as usize], action)
 }
 
-/// From now on, Ctrl-C cancels the token where it would end the process.
-pub fn survive_interrupts() {
-    state().survives_interrupts = true;
+/// From now on, `signal` cancels the token where it would end the process, however often it arrives.
+pub fn survive(signal: Signal) {
+    state().is_survived[signal as usize] = true;
 }
 
 /// Whether the current command has received a signal.

@@ -7,6 +7,7 @@ use rq_mount_protocol::directory::{AdminAction, Description, Inode, Publication,
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, unless_stopped},
+    signals::{self, Signal},
     terminal::{Danger, warn},
 };
 use rustix::process::{getegid, geteuid};
@@ -117,7 +118,8 @@ impl Creation<'_> {
         }
         original.imports = Some(imports);
 
-        // A signal must not leave the project stopped.
+        // No signal may leave the project stopped, not even a repeated one.
+        Signal::ALL.into_iter().for_each(signals::survive);
         let _postponed = interruption::postpone();
 
         let copying = async {
