@@ -5,7 +5,7 @@ use std::{
     net::TcpListener,
 };
 
-use rq_tests::Node;
+use rq_tests::{Node, wait_until};
 use serde_json::json;
 
 use crate::{backup_choice::start, desk::Desk};
@@ -55,6 +55,19 @@ fn every_failure_runs_the_hook_and_writes_the_metrics() {
         assert!(code != 0 && output.contains(&format!("alert {code}")), "{arguments}: {output}");
         desk.ok("grep '^rq_backup_success.* 0$' m.prom; rm m.prom");
     }
+}
+
+#[test]
+fn a_repeated_signal_does_not_skip_the_hook() {
+    let (desk, _node) = start();
+    desk.ok("rqctl backup create b/db; rm b/db.manifest.json; mkfifo b/db.manifest.json");
+    // Opening the pipe waits until the command reads the manifest.
+    desk.run(
+        "rqctl backup create b/db --force --metrics m.prom --on-failure 'touch alerted' &
+         exec 3> b/db.manifest.json
+         for _ in $(seq 1000); do kill $!; done; wait",
+    );
+    wait_until("the hook has run", || desk.path("alerted").exists());
 }
 
 #[test]

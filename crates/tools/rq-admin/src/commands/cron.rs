@@ -164,7 +164,10 @@ async fn run_hook(
     };
     let _pause = Pause::begin();
     // Standard output may be carrying the job's data.
-    let running = in_thread(move |_| shell.stdout(io::stderr()).status());
+    shell.stdout(io::stderr());
+    // `timeout` sends its signal twice, and the second one must not keep the command from starting.
+    let started = shell.spawn();
+    let running = in_thread(move |_| started.and_then(|mut child| child.wait()));
     interruption::set_remainder("the --on-success or --on-failure command may still be running");
     let reason = match unless_stopped(running).await? {
         Ok(status) if status.success() => return ended.map(drop),
