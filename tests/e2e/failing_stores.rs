@@ -150,7 +150,7 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
     let local_read = "/db/query?level=none&q=SELECT+1";
     // A new member refuses even before its leader has told it of the restore.
     for member in members[2..].iter().rev() {
-        assert!(member.get(local_read).text().contains("not ready"));
+        assert_eq!(member.get(local_read).json()["results"][0]["error"], "store not ready");
     }
 
     let steps = ["BEGIN", "SELECT count(*) FROM sqlite_schema"];

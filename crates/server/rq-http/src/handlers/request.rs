@@ -139,6 +139,7 @@ async fn receive(call: &mut HttpCall<'_>, kind: RequestKind) -> Result<Vec<State
     if call.params.is_query_broken {
         return Err(error::bad_query(call));
     }
+    call.statements = usize::from(call.params.query.is_some());
     Ok(call.params.query.take().map(Statement::new).into_iter().collect())
 }
 

@@ -172,6 +172,17 @@ impl Inner {
         if request.level == Level::Linearizable && self.serving.reads.depends_on_copies() {
             return Ok(ControlFlow::Continue(request));
         }
+        // A joining node has no data yet, but its leader can serve the read.
+        let consensus = &self.replication.consensus;
+        if request.level != Level::None
+            && self.state.progress.lacks_initial_database()
+            && !consensus.leads()
+        {
+            if consensus.is_alone() {
+                return Err(consensus.not_leader(&self.base.identity));
+            }
+            return Ok(ControlFlow::Continue(request));
+        }
         self.count(&request);
         let policy =
             if route.forward { LongEntryPolicy::PassOrRedirect } else { LongEntryPolicy::Pass };
@@ -371,8 +382,10 @@ impl Node {
         route: &Route,
     ) -> Result<AcceptedRequest<'a>, Error> {
         let inner = self.open_inner()?;
-        // A node without a restore of its own forwards its writes, and checks only its local reads.
-        if inner.serving.writes.awaits_initial_database.load(Ordering::Relaxed) {
+        // Once another node leads, that node decides whether a restore is still pending.
+        if inner.serving.writes.awaits_initial_database.load(Ordering::Relaxed)
+            && inner.replication.consensus.leader().is_none_or(|leader| leader.id == self.id())
+        {
             inner.state.progress.check_has_initial_database()?;
         }
         if request.statements.iter().any(|statement| reads_pages(&statement.sql, request.kind)) {

@@ -172,13 +172,6 @@ impl Reads {
         wait_timeout: Duration,
         policy: LongEntryPolicy,
     ) -> Result<ReadLocation, Error> {
-        // A joining node has no data yet, but its leader can serve the read.
-        if self.state.progress.lacks_initial_database()
-            && read.level != Level::None
-            && !self.replication.consensus.leads()
-        {
-            return Err(self.replication.consensus.not_leader(&self.base.identity));
-        }
         self.state.progress.admit_read()?;
         // The query of `/readyz` and of other health checks reads no data.
         if !matches!(&read.statements[..], [only] if only.sql == "SELECT 1") {
