@@ -461,6 +461,11 @@ impl Progress {
             || before.is_some() != index.is_some()
     }
 
+    /// Whether the database differs from others, and the operator must decide which is right.
+    pub(crate) fn is_in_conflict(&self) -> bool {
+        lock(&self.health).divergence_index.is_some() && !self.is_outvoted()
+    }
+
     /// Whether most voters have another database. This node then neither becomes the leader nor serves reads above
     /// level none.
     pub(crate) fn is_outvoted(&self) -> bool {

@@ -157,9 +157,9 @@ impl Checks {
             response.map(|metadata| (metadata.checks, metadata.is_damaged)).unwrap_or_default()
         });
         let (checks, is_damaged): (Vec<_>, Vec<_>) = join_all(probes).await.into_iter().unzip();
-        let Some((index, verdict)) = verdict_despite_damage(&own, &checks, &is_damaged) else {
-            return;
-        };
+        let is_in_conflict = self.state.progress.is_in_conflict();
+        let found = verdict_despite_damage(&own, &checks, &is_damaged, is_in_conflict);
+        let Some((index, verdict)) = found else { return };
         self.base.metrics.checks.add(1);
         let is_outvoted = matches!(verdict, Verdict::Outvoted(_));
         let is_new = self

@@ -36,11 +36,13 @@ fn verdict(own: &Checks, voters: &[Checks]) -> Option<(u64, Verdict)> {
 }
 
 /// Like [`verdict`], but the voters that report damage cannot help to outvote this node. Such a voter
-/// may have sent its wrong pages to another one in a snapshot.
+/// may have sent its wrong pages to another one in a snapshot. For the same reason, no later majority
+/// outvotes a node that `is_in_conflict`.
 pub(super) fn verdict_despite_damage(
     own: &Checks,
     voters: &[Checks],
     is_damaged: &[bool],
+    is_in_conflict: bool,
 ) -> Option<(u64, Verdict)> {
     let (index, result) = verdict(own, voters)?;
     if !matches!(result, Verdict::Outvoted(_)) {
@@ -54,7 +56,7 @@ pub(super) fn verdict_despite_damage(
         }
     }
     match verdict(own, &trusted) {
-        outvoted @ Some((_, Verdict::Outvoted(_))) => outvoted,
+        outvoted @ Some((_, Verdict::Outvoted(_))) if !is_in_conflict => outvoted,
         _ => Some((index, Verdict::Split)),
     }
 }
@@ -72,9 +74,15 @@ mod tests {
             ([true, false, false], Verdict::Outvoted(1)),
             ([false, true, false], Verdict::Split),
         ] {
-            let found = verdict_despite_damage(&own, &voters, &is_damaged);
+            let found = verdict_despite_damage(&own, &voters, &is_damaged, false);
             assert_eq!(found, Some((20, expected)), "{is_damaged:?}");
         }
+
+        // Replacing the damaged voter ends its report, but not the conflict.
+        let found = verdict_despite_damage(&own, &voters, &[false; 3], true);
+        assert_eq!(found, Some((20, Verdict::Split)));
+        let found = verdict_despite_damage(&voters[1], &voters, &[false; 3], true);
+        assert_eq!(found, Some((20, Verdict::Agreed)));
     }
 
     #[test]
