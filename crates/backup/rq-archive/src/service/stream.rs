@@ -7,7 +7,7 @@
 use std::{
     fs::File,
     io::{self, BufReader, Write},
-    path::Path,
+    path::{self, Path},
     sync::atomic::Ordering,
     time::{Duration, Instant},
 };
@@ -106,7 +106,10 @@ impl ServiceState {
         if self.archive.is_directory()
             && let Some(writer) = self.database.writer()
         {
-            let verdict = writer.guard_upload()(Path::new(&self.archive.to_string()), 0, u64::MAX);
+            // The directory of a new archive does not exist yet.
+            let directory = path::absolute(self.archive.to_string()).unwrap_or_default();
+            let existing = directory.ancestors().find(|path| path.exists()).unwrap_or(&directory);
+            let verdict = writer.guard_upload()(existing, 0, u64::MAX);
             self.shares_disk.store(verdict.is_err(), Ordering::Relaxed);
         }
     }

@@ -147,7 +147,8 @@ impl DatabaseWriter for SmallDisk {
 
     fn guard_upload(&self) -> rq_blob::SpaceGuard {
         let is_full = *self.free_bytes.lock().unwrap() < 100_000;
-        Arc::new(move |_, _, _| {
+        Arc::new(move |directory, _, _| {
+            assert!(directory.exists(), "a node cannot tell the disk of {directory:?}");
             if is_full { Err(std::io::Error::other("move it to another disk")) } else { Ok(()) }
         })
     }
