@@ -73,6 +73,19 @@ fn a_dump_with_the_statistics_of_another_build_is_restored() {
 }
 
 #[test]
+fn a_dump_may_set_a_counter_before_it_creates_the_table() {
+    let (mut desk, node) = (Desk::new(), Node::builder().flags(["-node-id=1"]).start());
+    desk.connect(&node);
+    let dump = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nDELETE FROM \"sqlite_sequence\";\n\
+        INSERT INTO sqlite_sequence VALUES('users',4);\n\
+        CREATE TABLE users(id INTEGER PRIMARY KEY AUTOINCREMENT);\nCOMMIT;\n";
+    std::fs::write(desk.path("dump.sql"), dump).unwrap();
+    desk.ok("rqctl backup verify dump.sql; rqctl restore run dump.sql --confirm 1");
+    node.execute(r#"["INSERT INTO users DEFAULT VALUES"]"#);
+    assert_eq!(node.value("SELECT id FROM users"), 5);
+}
+
+#[test]
 fn only_a_complete_dump_replaces_the_database() {
     let (mut desk, node) = (Desk::new(), Node::builder().flags(["-node-id=1"]).start());
     desk.connect(&node);

@@ -1,8 +1,8 @@
 //! Handles what other programs write into their exports, when such a file runs as a script.
 
 use rq_sql::{
-    export::{creates_internal_table, inserts_unused_statistics, name_after},
-    sqlite_messages::{is_missing_object, is_missing_parent, is_reserved_name},
+    export::name_after,
+    sqlite_messages::{is_missing_parent, is_reserved_name},
 };
 use rq_terminal::failure::{Exit, Failure};
 
@@ -18,16 +18,12 @@ pub(crate) fn failed_dump(location: &str) -> Failure {
     Failure::new(Exit::Invalid, message)
 }
 
-/// Judges the failure of a statement in a file. `.schema` of `sqlite3` lists the internal and shadow tables, which SQLite
-/// creates itself, so the refusal of those is no error.
+/// Judges the failure of a statement in a file. `.schema` of `sqlite3` lists the shadow tables, which SQLite creates
+/// itself, so the refusal of those is no error.
 pub(crate) fn judge_failure(statement: &str, mut failure: Failure) -> Result<(), Failure> {
     let optional_table = name_after(statement, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]);
-    let is_redundant = creates_internal_table(statement)
-        || optional_table.is_some_and(|name| !name.starts_with("sqlite_"));
+    let is_redundant = optional_table.is_some_and(|name| !name.starts_with("sqlite_"));
     if is_redundant && is_reserved_name(&failure.message) {
-        return Ok(());
-    }
-    if inserts_unused_statistics(statement) && is_missing_object(&failure.message) {
         return Ok(());
     }
     if is_missing_parent(&failure.message) {

@@ -12,7 +12,9 @@ use rq_rows::{
     migration::{ReadAhead, Refusal, UpSections},
     script::Script,
 };
-use rq_sql::export::{RECOVER_PREAMBLE, storage_setting};
+use rq_sql::export::{
+    RECOVER_PREAMBLE, creates_internal_table, inserts_unused_statistics, storage_setting,
+};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::{self, print},
@@ -204,6 +206,10 @@ impl Shell {
                 "{name}:{}: skipped, because the cluster manages its storage: {}",
                 item.line, item.text
             ));
+            return Ok(());
+        }
+        // These statements are not needed, and their failure would end the dump's transaction.
+        if creates_internal_table(&item.text) || inserts_unused_statistics(&item.text) {
             return Ok(());
         }
         self.run(item).or_else(|failure| exports::judge_failure(&item.text, failure))

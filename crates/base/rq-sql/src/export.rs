@@ -45,6 +45,12 @@ pub fn inserts_unused_statistics(statement: &str) -> bool {
     inserted_table(statement).is_some_and(|name| name == "sqlite_stat3" || name == "sqlite_stat4")
 }
 
+/// Whether a statement deletes the counters of `AUTOINCREMENT`. Some dumps do so before they have
+/// created a table with such a counter, and therefore before `sqlite_sequence` exists.
+pub fn deletes_counters(statement: &str) -> bool {
+    name_after(statement, &["DELETE", "FROM"]).is_some_and(|name| name == "sqlite_sequence")
+}
+
 /// The table that a `CREATE TABLE` names, in lower case.
 pub fn created_table(statement: &str) -> Option<String> {
     name_after(statement, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"])

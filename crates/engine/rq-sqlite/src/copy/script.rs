@@ -8,8 +8,8 @@ use std::{io::Read, path::Path, sync::Mutex};
 use rq_sql::{
     classify::{Kind, kind},
     export::{
-        RECOVER_PREAMBLE, StorageSetting, creates_internal_table, inserts_unused_statistics,
-        storage_setting,
+        RECOVER_PREAMBLE, StorageSetting, creates_internal_table, deletes_counters,
+        inserts_unused_statistics, storage_setting,
     },
     schema::AlterColumn,
     split::{Segment, Splitter},
@@ -311,6 +311,13 @@ fn execute(
     line: usize,
     keys: &mut PostponedKeys,
 ) -> Result<(), SqliteError> {
+    // SQLite creates sqlite_sequence with the first counter, and never drops it.
+    if deletes_counters(sql) && !connection.table_exists(None, "sqlite_sequence")? {
+        connection.execute_batch(
+            "CREATE TABLE rq_counter (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE rq_counter",
+        )?;
+    }
+
     match AlterColumn::parse(sql) {
         Some(statement) => alter_column::run(connection, &statement),
         None => Ok(keys.execute(connection, sql, line)?),

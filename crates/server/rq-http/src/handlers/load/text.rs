@@ -8,8 +8,8 @@ use rq_sql::{
     Outcome,
     classify::{Kind, kind},
     export::{
-        RECOVER_PREAMBLE, creates_internal_table, has_keyword, inserts_unused_statistics,
-        name_after, storage_setting,
+        RECOVER_PREAMBLE, created_table, creates_internal_table, deletes_counters, has_keyword,
+        inserts_unused_statistics, name_after, storage_setting,
     },
     split::statements,
     token::tokens,
@@ -38,6 +38,21 @@ pub(super) fn take_vacuum(text: &mut String) -> bool {
     start.inspect(|start| text.truncate(*start)).is_some()
 }
 
+/// Whether a script creates tables, but deletes the counters of `AUTOINCREMENT` before it has any.
+fn deletes_counters_early(text: &str) -> bool {
+    let (mut has_deleted, mut has_table) = (false, false);
+    for span in statements(text) {
+        has_deleted |= deletes_counters(span.text);
+        if created_table(span.text).is_some() {
+            has_table = true;
+            if !has_deleted && has_keyword(span.text, "AUTOINCREMENT") {
+                return false;
+            }
+        }
+    }
+    has_deleted && has_table
+}
+
 /// Turns a script into one transaction, by blanking its own BEGIN and COMMIT and its storage settings. `None` if it
 /// holds a statement that cannot run in one.
 ///
@@ -49,7 +64,8 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
     }
     // Blanks keep all positions unchanged.
     let mut whole = String::with_capacity(text.len());
-    let (mut is_open, mut needs_copy, mut last) = (false, false, Kind::Empty);
+    let (mut is_open, mut needs_copy, mut last) =
+        (false, deletes_counters_early(text), Kind::Empty);
     let (mut savepoints, mut virtual_tables) = (Vec::new(), HashSet::new());
     let (mut defers, mut has_unchecked_keys) = (false, false);
     for span in statements(text) {
