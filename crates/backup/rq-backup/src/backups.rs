@@ -255,8 +255,9 @@ impl<D: Database> Backups<D> {
                 _ = ticks.tick() => {}
             }
             if !self.database.is_leader() {
-                // The failed backup is now due on another node.
+                // An earlier failure must not reappear when this node leads again.
                 self.progress.set_failing(false);
+                self.state().failure = None;
                 continue;
             }
             let outcome = self.progress.begin().scope(self.round(&mut stop)).await;

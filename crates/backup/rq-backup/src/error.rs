@@ -97,7 +97,9 @@ pub enum Error {
     #[error("{0}")]
     UnknownFormat(rq_blob::UnknownData),
     /// The download is neither a SQLite database nor a SQL dump.
-    #[error("file {0} is not a valid SQLite file or SQL dump")]
+    #[error(
+        "file {0} is not a valid SQLite file or SQL dump; restore any other SQL script with rqctl restore run"
+    )]
     NotSqlite(PathBuf),
 }
 
