@@ -168,7 +168,10 @@ async fn run_hook(
     // `timeout` sends its signal twice, and the second one must not keep the command from starting.
     let started = shell.spawn();
     let running = in_thread(move |_| started.and_then(|mut child| child.wait()));
-    interruption::set_remainder("the --on-success or --on-failure command may still be running");
+    let outcome = ended.as_ref().map_or_else(|failure| &*failure.message, |_| job.achievement);
+    interruption::set_remainder(format!(
+        "the --on-success or --on-failure command may still be running; before it: {outcome}"
+    ));
     let reason = match unless_stopped(running).await? {
         Ok(status) if status.success() => return ended.map(drop),
         Ok(status) => status.to_string(),
