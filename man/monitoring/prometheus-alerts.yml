@@ -121,7 +121,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot reach the archive that it follows"
-          description: "The node is serving stale data. Its log has the cause."
+          description: "The node is serving stale data. rqctl status on that node shows the cause."
       - alert: RqArchiveUnproved
         expr: time() - rq_archive_proved_timestamp_seconds > 86400 and rq_leader == 1
         for: 1h

@@ -38,9 +38,9 @@ impl StateLayer {
                  one, or enlarge it",
             ),
             DiskUser::new(
-                "temporary files of backups, loads or snapshots",
+                "temporary files of the archive, backups, loads or snapshots",
                 temporary,
-                "wait until those have finished, or cancel them",
+                "repair the archive if it is failing, and wait for the others or cancel them",
             ),
             DiskUser::new(
                 "the Raft log",

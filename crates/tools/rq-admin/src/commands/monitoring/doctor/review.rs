@@ -77,12 +77,11 @@ pub(super) fn review(cluster: &Cluster, max_age: Duration, now: Timestamp) -> Ve
     let reports = Reports(states.collect());
     // `status` reports a node that has not joined a cluster yet.
     let mut findings = if cluster.members.is_empty() { Vec::new() } else { vec![voters(cluster)] };
-    findings.extend(cluster.leader().map(|leader| {
-        passed(
-            Check::Health,
-            format!("node {} is the leader, and no node reports a problem", leader.node.id),
-        )
-    }));
+    findings.extend(
+        cluster
+            .leader()
+            .map(|leader| passed(Check::Health, format!("node {} is the leader", leader.node.id))),
+    );
     // Without any status, nothing more is known to be right.
     if !reports.0.is_empty() {
         findings.extend(forming::review(cluster));
@@ -390,7 +389,7 @@ fn automatic_backups(reports: &Reports<'_>, limit: AgeLimit) -> Problem {
     }
 }
 
-/// A backup needs the size of the database, and a load three times that on the node that receives it.
+/// A repair needs the size of the database, and a load three times that on the node that receives it.
 fn disk(reports: &Reports<'_>) -> Vec<Problem> {
     let mut findings = Vec::new();
     for (id, state) in &reports.0 {
@@ -399,7 +398,7 @@ fn disk(reports: &Reports<'_>) -> Vec<Problem> {
             state.database_bytes.saturating_mul(copies).saturating_add(FREE_BYTES_MIN)
         };
         let needs = [
-            ("a backup", needed(1), Severity::Critical),
+            ("a repair or a restore test", needed(1), Severity::Critical),
             ("a restore or load", needed(3), Severity::Warning),
         ];
         if let Some((task, bytes, severity)) = needs.into_iter().find(|(_, bytes, _)| free < *bytes)
