@@ -2,6 +2,7 @@
 //!
 //! SQLite then uses the file alone. That is harmless after a finished checkpoint, and also happens
 //! without damage, if the write of a new header fails halfway. So only the pages can tell.
+//! Nothing is found if the second frame is lost too, or if the checkpoint was in the first commit.
 
 use std::{
     collections::BTreeSet,
