@@ -77,9 +77,9 @@ fn the_number_of_voters_is_rated() {
 }
 
 #[test]
-fn a_disk_without_space_for_a_copy_endangers_backups_and_snapshots() {
+fn a_disk_without_space_for_a_copy_endangers_repairs_and_snapshots() {
     let findings = review(3, 1, &[("store.dir_free", json!(900_000_000))]);
-    assert_only(&findings[..1], "critical disk: node 1 has 900 MB free, and a backup");
+    assert_only(&findings[..1], "critical disk: node 1 has 900 MB free, and a repair");
     assert_only(&findings[1..], "warning disk: node 1 could not catch up after an outage");
 }
 
