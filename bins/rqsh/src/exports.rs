@@ -1,7 +1,7 @@
 //! Handles what other programs write into their exports, when such a file runs as a script.
 
 use rq_sql::{
-    export::name_after,
+    export::{created_table, creates_internal_table, inserts_unused_statistics, name_after},
     sqlite_messages::{is_missing_parent, is_reserved_name},
 };
 use rq_terminal::failure::{Exit, Failure};
@@ -18,11 +18,19 @@ pub(crate) fn failed_dump(location: &str) -> Failure {
     Failure::new(Exit::Invalid, message)
 }
 
-/// Judges the failure of a statement in a file. `.schema` of `sqlite3` lists the shadow tables, which SQLite creates
-/// itself, so the refusal of those is no error.
+/// Whether a statement only restores statistics that this build of SQLite does not keep. Its failure
+/// would end the dump's transaction.
+pub(crate) fn is_unneeded(statement: &str) -> bool {
+    inserts_unused_statistics(statement)
+        || created_table(statement).is_some_and(|name| name == "sqlite_stat4")
+}
+
+/// Judges the failure of a statement in a file. `.schema` of `sqlite3` lists the internal and shadow tables, which SQLite
+/// creates itself, so the refusal of those is no error.
 pub(crate) fn judge_failure(statement: &str, mut failure: Failure) -> Result<(), Failure> {
     let optional_table = name_after(statement, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]);
-    let is_redundant = optional_table.is_some_and(|name| !name.starts_with("sqlite_"));
+    let is_redundant = creates_internal_table(statement)
+        || optional_table.is_some_and(|name| !name.starts_with("sqlite_"));
     if is_redundant && is_reserved_name(&failure.message) {
         return Ok(());
     }

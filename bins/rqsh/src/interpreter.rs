@@ -12,9 +12,7 @@ use rq_rows::{
     migration::{ReadAhead, Refusal, UpSections},
     script::Script,
 };
-use rq_sql::export::{
-    RECOVER_PREAMBLE, creates_internal_table, inserts_unused_statistics, storage_setting,
-};
+use rq_sql::export::{RECOVER_PREAMBLE, storage_setting};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::{self, print},
@@ -208,8 +206,7 @@ impl Shell {
             ));
             return Ok(());
         }
-        // These statements are not needed, and their failure would end the dump's transaction.
-        if creates_internal_table(&item.text) || inserts_unused_statistics(&item.text) {
+        if exports::is_unneeded(&item.text) {
             return Ok(());
         }
         self.run(item).or_else(|failure| exports::judge_failure(&item.text, failure))
