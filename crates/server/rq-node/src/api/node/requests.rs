@@ -169,18 +169,7 @@ impl Inner {
                 return Ok(ControlFlow::Continue(request));
             }
         }
-        if request.level == Level::Linearizable && self.serving.reads.depends_on_copies() {
-            return Ok(ControlFlow::Continue(request));
-        }
-        // A joining node has no data yet, but its leader can serve the read.
-        let consensus = &self.replication.consensus;
-        if request.level != Level::None
-            && self.state.progress.lacks_initial_database()
-            && !consensus.leads()
-        {
-            if consensus.is_alone() {
-                return Err(consensus.not_leader(&self.base.identity));
-            }
+        if self.must_forward(request.level)? {
             return Ok(ControlFlow::Continue(request));
         }
         self.count(&request);
@@ -261,6 +250,23 @@ impl Inner {
         let proposed =
             proposed.map_err(|error| self.serving.transactions.explain_timeout(error))?;
         Ok(AcceptedRequest::from_write(proposed.outcome.results, proposed.index, None))
+    }
+
+    /// Whether this node's own data cannot serve a read at `level`, as while the node joins.
+    ///
+    /// # Errors
+    /// The node has neither data nor another member to ask.
+    fn must_forward(&self, level: Level) -> Result<bool, Error> {
+        if level == Level::Linearizable && self.serving.reads.depends_on_copies() {
+            return Ok(true);
+        }
+
+        let consensus = &self.replication.consensus;
+        let is_joining = self.state.progress.lacks_initial_database() && !consensus.leads();
+        if level == Level::None || !is_joining {
+            return Ok(false);
+        }
+        if consensus.is_alone() { Err(consensus.not_leader(&self.base.identity)) } else { Ok(true) }
     }
 
     /// Runs a request wherever the leader is. Tries again as long as it was certainly not done, and there is time.
