@@ -1,6 +1,6 @@
 //! A store that fails is reported, and never keeps a node from serving the cluster's data.
 
-use std::{fs, net::TcpListener, time::Duration};
+use std::{fs, net::TcpListener, thread, time::Duration};
 
 use rq_tests::{Node, wait_until};
 use serde_json::json;
@@ -35,6 +35,34 @@ fn a_replacement_joins_without_asking_the_store() {
     }
     store.set_nonblocking(true).unwrap();
     store.accept().unwrap_err();
+}
+
+#[test]
+fn a_replacement_serves_its_clients_while_it_catches_up() {
+    let desk = Desk::new();
+    let leader = Node::start();
+    // The replacement has no data until it has applied this slow write.
+    let slow_write = "CREATE TABLE notes AS
+        WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 5000000)
+        SELECT max(i) AS number FROM c";
+    leader.execute(&json!([slow_write]).to_string());
+
+    let backup = file_store(&desk, "missing");
+    let flags = ["-auto-restore", &backup, "-join", leader.raft_addr(), "-bootstrap-expect=2"];
+    let replacement = Node::builder().flags(flags).spawn();
+    wait_until("the leader is known", || replacement.log().contains("now Leader"));
+
+    let statements = ["BEGIN", "SELECT min(number) FROM notes"];
+    let requests = statements.map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    let transaction = json!({ "requests": requests }).to_string();
+    thread::scope(|scope| {
+        scope.spawn(|| replacement.execute(r#"["INSERT INTO notes VALUES (6000000)"]"#));
+        scope.spawn(|| assert_eq!(replacement.value("SELECT min(number) FROM notes"), 5_000_000));
+
+        let response = replacement.post("/v2/pipeline", transaction).json();
+        let rows = &response["results"][1]["response"]["result"]["rows"];
+        assert_eq!(rows[0][0]["value"], "5000000", "{response}");
+    });
 }
 
 #[test]

@@ -172,6 +172,9 @@ impl Reads {
         wait_timeout: Duration,
         policy: LongEntryPolicy,
     ) -> Result<ReadLocation, Error> {
+        if read.level == Level::Linearizable && self.state.progress.lacks_initial_database() {
+            Box::pin(self.wait_for_initial_database(wait_timeout)).await;
+        }
         self.state.progress.admit_read()?;
         // The query of `/readyz` and of other health checks reads no data.
         if !matches!(&read.statements[..], [only] if only.sql == "SELECT 1") {
@@ -239,6 +242,15 @@ impl Reads {
                     if wait > ROUND_TIMEOUT => {}
                 result => return result,
             }
+        }
+    }
+
+    /// Lets a joining node catch up, because a transaction cannot be forwarded as a query can.
+    async fn wait_for_initial_database(&self, timeout: Duration) {
+        // Another node grants no read index while its own restore is pending.
+        let consensus = &self.replication.consensus;
+        if !consensus.leads() && self.sync(timeout).await.is_ok() && !consensus.leads() {
+            self.state.progress.set_lacks_initial_database(false);
         }
     }
 
