@@ -48,6 +48,16 @@ pub(crate) fn suites() -> Vec<Suite> {
             run: outside_reader,
         },
         Suite {
+            name: "full_disk::a_failed_checkpoint_is_named",
+            need: need_mount,
+            run: failed_checkpoint,
+        },
+        Suite {
+            name: "full_disk::preallocated_blocks_belong_to_the_node",
+            need: need_mount,
+            run: preallocated_blocks,
+        },
+        Suite {
             name: "full_disk::a_copy_gives_way_to_its_upload",
             need: need_mount,
             run: copy_gives_way,
@@ -590,6 +600,48 @@ fn outside_reader() {
     node.execute(r#"["DELETE FROM t"]"#);
     reader.execute_batch("COMMIT").unwrap();
     Rows::default().until_accepted(&node);
+}
+
+/// The WAL holds new pages for which the database file has no space.
+fn failed_checkpoint() {
+    let disk = Disk::mount().unwrap();
+    let node = disk.node(&["-history-keep=0"]);
+    let reader = rusqlite::Connection::open(node.directory().join("db.sqlite")).unwrap();
+    reader.execute_batch("BEGIN; SELECT count(*) FROM t").unwrap();
+    let mut rows = Rows::default();
+    for _ in 0..10 {
+        rows.insert(&node, 8_000_000);
+    }
+    disk.fill(1 << 20);
+    drop(reader);
+
+    let mut desk = Desk::new();
+    desk.connect(&node);
+    rq_tests::wait_until("status names the checkpoint", || {
+        // The node may have released other space meanwhile.
+        disk.fill(1 << 20);
+        desk.run("rqctl status").1.contains("the WAL, whose checkpoint fails")
+    });
+    disk.release();
+    rows.until_accepted(&node);
+}
+
+/// XFS allocates such blocks beyond the end of a growing file.
+fn preallocated_blocks() {
+    let disk = Disk::mount().unwrap();
+    let node = disk.node(&["-limit-free-space=100MiB"]);
+    Rows::default().insert(&node, 2_000_000);
+    let mut desk = Desk::new();
+    desk.connect(&node);
+    let database = node.directory().join("db.sqlite");
+    desk.ok(&format!("fallocate --keep-size --length 170MiB {}", database.display()));
+
+    let mut status = String::new();
+    rq_tests::wait_until("status names the users of the disk", || {
+        status = desk.run("rqctl status").1;
+        status.contains("of its disk for")
+    });
+    assert!(!status.contains("other files"), "{status}");
 }
 
 /// The disk has space for the database's copy, or for its backup, but not for both.

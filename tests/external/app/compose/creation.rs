@@ -1,5 +1,7 @@
 //! `app create --compose`: refusals, failures, interruptions, and what is left of the original.
 
+use std::{thread, time::Duration};
+
 use rq_tests::{
     PausingRelay,
     compose::{ComposeLab, IMAGE},
@@ -55,6 +57,7 @@ pub(super) fn a_failed_creation_leaves_the_project_as_it_was(docker: DockerRelea
     lab.fail(0, &format!("{create} --yes --size 1MB"), "The project is running again");
     assert_eq!(lab.run(0, STATE), "running always");
 
+    resume_despite_repeated_signals(&mut lab, &create);
     repeat_after_kills(&mut lab, &create);
 
     forget_sudo(&lab);
@@ -86,17 +89,40 @@ pub(super) fn a_failed_creation_leaves_the_project_as_it_was(docker: DockerRelea
     // A planned stop is orderly, and leaves nothing that would collide with an export.
     lab.machines[0].stop("host");
     lab.run(0, "rqctl app export wiki --to /srv/wiki; cd wiki; docker compose up -d");
-    assert_eq!(lab.run(0, "docker exec wiki-web cat /data/stops").lines().count(), 3);
+    assert_eq!(lab.run(0, "docker exec wiki-web cat /data/stops").lines().count(), 4);
     assert_eq!(lab.run(0, STATE), "running always");
 }
 
-fn repeat_after_kills(lab: &mut ComposeLab, create: &str) {
-    // The project has 2 MB, so the command cannot publish it before being killed.
+/// Starts the service `create`, and holds its upload while the project is stopped.
+fn start_paused_creation(lab: &mut ComposeLab, create: &str) -> PausingRelay {
+    // The project has 2 MB, so the command cannot publish it.
     let relay = PausingRelay::start("192.0.2.200", "192.0.2.1:4001", 1_000_000);
     let arguments = create.trim_start_matches("rqctl ");
     lab.start_rqctl(0, "create", &format!("{arguments} --yes --host {}", relay.address()));
     wait_until("the upload is paused", || relay.is_paused());
     lab.wait(0, "echo [$(docker ps --quiet)]", "[]");
+    relay
+}
+
+fn resume_despite_repeated_signals(lab: &mut ComposeLab, create: &str) {
+    let _relay = start_paused_creation(lab, create);
+
+    // Other commands end 5 seconds after a repeated signal. Docker takes longer than that here.
+    let machine = &lab.machines[0];
+    machine.signal("docker", Signal::STOP);
+    for _ in 0..3 {
+        machine.signal("create", Signal::TERM);
+        thread::sleep(Duration::from_secs(1));
+    }
+    thread::sleep(Duration::from_secs(6));
+    machine.signal("docker", Signal::CONT);
+
+    wait_until("the command ends", || machine.log("create").contains("project is running again"));
+    assert_eq!(lab.run(0, STATE), "running always");
+}
+
+fn repeat_after_kills(lab: &mut ComposeLab, create: &str) {
+    let _relay = start_paused_creation(lab, create);
     lab.machines[0].signal("create", Signal::KILL);
     assert_eq!(lab.run(0, STATE), "exited always");
     lab.run(0, &format!("{create} --yes"));

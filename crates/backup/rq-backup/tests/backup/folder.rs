@@ -324,6 +324,26 @@ async fn a_failed_daily_backup_is_retried_the_same_day() {
     node.stop().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_failure_does_not_reappear_when_the_node_leads_again() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = MockDatabase::at(3);
+    data.is_damaged.store(true, SeqCst);
+    let config = config(folder.path(), r#", "verify": true"#).replace("10ms", "1h");
+    let node = Node::start(&config, &data);
+    while node.backups.status().last_error.is_none() {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+
+    data.follows.store(true, SeqCst);
+    tokio::time::sleep(Duration::from_secs(24 * 3600)).await;
+    data.follows.store(false, SeqCst);
+    let status = node.backups.status();
+    assert_eq!(status.last_error, None);
+    assert_eq!(status.stalled_seconds, None);
+    node.stop().await;
+}
+
 #[tokio::test]
 async fn backups_fail_while_the_directory_is_missing() {
     let folder = tempfile::tempdir().unwrap();

@@ -336,3 +336,21 @@ fn a_follower_asks_for_prompt_commit_notices_after_a_read_but_not_after_a_health
         }
     });
 }
+
+#[test]
+fn the_disk_gauge_knows_the_size_of_a_received_snapshot() {
+    of_three(&async |story| {
+        let leader = story.leader().unwrap();
+        let follower = (leader + 1) % 3;
+        story.cut_off(follower);
+        story.ask(leader, "CREATE TABLE large AS SELECT zeroblob(500000)").await.unwrap();
+        story.life(leader).node.snapshot(Some(0)).await.unwrap();
+        seconds(10).await;
+        story.air.heal();
+        seconds(10).await;
+
+        let receiver = story.life(follower).node.inner();
+        assert_eq!(receiver.base.metrics.restores.get(), 1);
+        assert!(receiver.state.progress.gauge.database_bytes() > 500_000);
+    });
+}
