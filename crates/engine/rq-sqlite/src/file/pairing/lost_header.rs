@@ -44,10 +44,12 @@ pub(super) fn has_partial_commit(path: &Path) -> io::Result<bool> {
 
     let mut differing = BTreeSet::new();
     let mut stored = vec![0; page_size];
-    let (mut has_mark_of_file, mut is_partial) = (false, false);
+    let mut has_mark_of_file = false;
+    let mut is_partial = false;
     while fill(&mut wal, &mut frame)? && frame[8..16] == salts {
         let (head, page) = frame.split_at(24);
-        let (number, pages_after_commit) = (number_at(head, 0), number_at(head, 4));
+        let number = number_at(head, 0);
+        let pages_after_commit = number_at(head, 4);
         sum.add(&head[..8]);
         sum.add(page);
         if number == 0 || !sum.matches_at(head, 16) {

@@ -40,7 +40,8 @@ pub(super) fn take_vacuum(text: &mut String) -> bool {
 
 /// Whether a script creates tables, but deletes the counters of `AUTOINCREMENT` before it has any.
 fn deletes_counters_early(text: &str) -> bool {
-    let (mut has_deleted, mut has_table) = (false, false);
+    let mut has_deleted = false;
+    let mut has_table = false;
     for span in statements(text) {
         has_deleted |= deletes_counters(span.text);
         if created_table(span.text).is_some() {
@@ -64,8 +65,9 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
     }
     // Blanks keep all positions unchanged.
     let mut whole = String::with_capacity(text.len());
-    let (mut is_open, mut needs_copy, mut last) =
-        (false, deletes_counters_early(text), Kind::Empty);
+    let mut is_open = false;
+    let mut needs_copy = deletes_counters_early(text);
+    let mut last = Kind::Empty;
     let (mut savepoints, mut virtual_tables) = (Vec::new(), HashSet::new());
     let (mut defers, mut has_unchecked_keys) = (false, false);
     for span in statements(text) {

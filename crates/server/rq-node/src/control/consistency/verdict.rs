@@ -67,7 +67,8 @@ mod tests {
 
     #[test]
     fn a_majority_that_needs_a_damaged_voter_repairs_nothing() {
-        let (own, other) = (Checks::from([(20, 2)]), Checks::from([(20, 7)]));
+        let own = Checks::from([(20, 2)]);
+        let other = Checks::from([(20, 7)]);
         let voters = [own.clone(), other.clone(), other];
         for (is_damaged, expected) in [
             ([false, false, false], Verdict::Outvoted(1)),

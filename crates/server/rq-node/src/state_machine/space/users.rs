@@ -26,7 +26,8 @@ impl StateLayer {
         let temporary = self.space.directories.iter().map(|path| allocated_bytes(path)).sum();
         // XFS allocates blocks beyond the end of a growing file, and those are the node's too.
         let with_reserve = |path: &Path| sum_of_files(path, |file| file.blocks() * 512);
-        let (own, log_bytes) = (with_reserve(directory), with_reserve(&directory.join("raft")));
+        let own = with_reserve(directory);
+        let log_bytes = with_reserve(&directory.join("raft"));
         let used = self.space.gauge.total_bytes().unwrap_or(0).saturating_sub(disk.free);
 
         let mut users = vec![
