@@ -30,7 +30,7 @@ use crate::{
         schedules::{
             clients::{execute, route},
             machine::Life,
-            script::{of_three, seconds},
+            script::{of_three, of_three_with, seconds},
             story::Story,
         },
     },
@@ -339,12 +339,15 @@ fn a_follower_asks_for_prompt_commit_notices_after_a_read_but_not_after_a_health
 
 #[test]
 fn the_disk_gauge_knows_the_size_of_a_received_snapshot() {
-    of_three(&async |story| {
+    of_three_with(failovers::keep_log, &async |story| {
         let leader = story.leader().unwrap();
         let follower = (leader + 1) % 3;
         story.cut_off(follower);
         story.ask(leader, "CREATE TABLE large AS SELECT zeroblob(500000)").await.unwrap();
-        story.life(leader).node.snapshot(Some(0)).await.unwrap();
+        seconds(10).await;
+        for position in [leader, (leader + 2) % 3] {
+            assert!(story.life(position).node.snapshot(Some(0)).await.unwrap());
+        }
         seconds(10).await;
         story.air.heal();
         seconds(10).await;
