@@ -98,6 +98,10 @@ impl SmallCluster {
             try_resize(disk, used_bytes(disk) + MB) && wal.metadata().unwrap().len() < MB
         });
         wait_until("the disk is resized", || try_resize(disk, used_bytes(disk) + free));
+        wait_until("the node has measured its disk", || {
+            let reported = self.nodes[number].get("/status?key=store.dir_free").json();
+            reported.as_u64().is_some_and(|reported| reported.abs_diff(disk.free()) < MB)
+        });
     }
 
     /// Writes a row once that is admitted, and waits until every node has applied it.

@@ -120,7 +120,7 @@ impl Disk {
         self.path().join("filler")
     }
 
-    fn free(&self) -> u64 {
+    pub(crate) fn free(&self) -> u64 {
         let space = rustix::fs::statvfs(self.path()).unwrap();
         space.f_bavail * space.f_frsize
     }

@@ -19,6 +19,9 @@ use tempfile::TempDir;
 const WATCHDOG_SCRIPT: &str =
     r#"read -r _; fsfreeze --unfreeze "$1" 2>/dev/null; umount --lazy "$1""#;
 
+/// How often an allocation may lose its space to another writer.
+const ALLOCATION_ATTEMPTS: u32 = 20;
+
 /// A mounted file system.
 #[derive(Debug)]
 pub struct Disk {
@@ -97,6 +100,7 @@ impl Disk {
 
     /// Like [`Self::fill`], but only approximately, and without writing the data.
     pub fn allocate_all_but(&self, left: u64) {
+        let mut failures = 0;
         loop {
             // btrfs reports new data only after a sync.
             self.sync();
@@ -105,11 +109,14 @@ impl Disk {
                 return;
             }
 
-            // A node may be writing a backup meanwhile, so one large step could find no space.
+            // A node may be writing a backup meanwhile, so even half of the space may be gone.
             let step = if excess > left / 4 { excess.div_ceil(2) } else { excess };
             let offset = self.filler().metadata().map_or(0, |file| file.len());
             let range = [format!("--offset={offset}"), format!("--length={}", step.max(4096))];
-            run("fallocate", &[&range[0], &range[1], &text(&self.filler())]).expect("space");
+            if let Err(error) = run("fallocate", &[&range[0], &range[1], &text(&self.filler())]) {
+                failures += 1;
+                assert!(failures < ALLOCATION_ATTEMPTS, "{error}");
+            }
         }
     }
 
