@@ -146,7 +146,7 @@ pub(super) fn a_stalled_writer_loses_the_lock() {
 
 pub(super) fn a_commit_at_the_limit_causes_no_election() {
     // Unoptimized nodes need several times as long to encode and check the entry.
-    let cluster = Cluster::start(3);
+    let cluster = Cluster::builder(3).flags(["-limit-mount-commit=64MiB"]).start();
     let mount = Mount::start(&cluster.http_addrs(), &[]);
     let connection = connect(&mount.database());
     connection.execute_batch("CREATE TABLE t (x)").unwrap();
