@@ -22,7 +22,7 @@ pub const OLDEST_RULES: u32 = 1;
 /// The newest rules this program knows.
 pub const NEWEST_RULES: u32 = 10;
 
-/// The rules of versions 0.9.0 and 0.10.0.
+/// The rules of versions 0.9.0 to 0.11.0.
 pub const RULES_10: u32 = 10;
 
 /// The rules of version 0.8.0.

@@ -7,7 +7,7 @@
 //! | release | held back besides the apply rules |
 //! |---|---|
 //! | 0.7 | cancelled writes, which it would take for entries that have failed on every node |
-//! | 0.8, 0.9 | nothing |
+//! | 0.8 to 0.10 | nothing |
 //!
 //! The files and the archive have the formats of 0.7, apart from fields that older releases ignore.
 
@@ -23,10 +23,11 @@ pub struct CompatibleRelease {
     pub(crate) knows_cancels: bool,
 }
 
-const RELEASES: [CompatibleRelease; 3] = [
+const RELEASES: [CompatibleRelease; 4] = [
     CompatibleRelease { name: "0.7", rules: rq_sqlite::RULES_8, knows_cancels: false },
     CompatibleRelease { name: "0.8", rules: rq_sqlite::RULES_9, knows_cancels: true },
     CompatibleRelease { name: "0.9", rules: rq_sqlite::RULES_10, knows_cancels: true },
+    CompatibleRelease { name: "0.10", rules: rq_sqlite::RULES_10, knows_cancels: true },
 ];
 
 impl CompatibleRelease {
@@ -70,12 +71,14 @@ mod tests {
 
     #[test]
     fn only_the_supported_releases_are_accepted() {
-        for (text, rules) in [("0.7", 8), ("0.7.0", 8), ("0.8", 9), ("0.9.0", 10)] {
+        let accepted =
+            [("0.7", 8), ("0.7.0", 8), ("0.8", 9), ("0.9.0", 10), ("0.10", 10), ("0.10.0", 10)];
+        for (text, rules) in accepted {
             assert_eq!(text.parse::<CompatibleRelease>().unwrap().rules, rules);
         }
-        for text in ["0.6", "0.10", "0.70", "7", "true", "0.7.", ".0"] {
+        for text in ["0.6", "0.1", "0.11", "0.70", "7", "true", "0.7.", ".0"] {
             let error = text.parse::<CompatibleRelease>().unwrap_err();
-            assert!(error.ends_with("only with one of 0.7, 0.8, 0.9"), "{error}");
+            assert!(error.ends_with("only with one of 0.7, 0.8, 0.9, 0.10"), "{error}");
         }
     }
 }
