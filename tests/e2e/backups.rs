@@ -137,9 +137,7 @@ fn a_drill_queries_a_temporary_node() {
         };
         drill.signal(signal);
         drill.wait(Duration::from_secs(60));
-        while node_of_drill.exists() {
-            thread::sleep(Duration::from_millis(10));
-        }
+        rq_tests::wait_until("the temporary node is removed", || !node_of_drill.exists());
     }
 }
 

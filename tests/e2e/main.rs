@@ -9,6 +9,9 @@
 #![expect(clippy::print_stdout, reason = "a test prints its seed and what it observed")]
 #![expect(clippy::print_stderr, reason = "a test reports which scripts failed")]
 
+#[path = "../support/default_signals.rs"]
+mod default_signals;
+
 /// The HTTP contract, as scripts in `http/`.
 mod http;
 

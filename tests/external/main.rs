@@ -10,6 +10,9 @@ use std::{env, process::ExitCode, time::Instant};
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
+#[path = "../support/default_signals.rs"]
+mod default_signals;
+
 /// Unmodified client libraries of other languages, a scenario each: `clients/*`.
 mod clients;
 

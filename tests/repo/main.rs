@@ -4,6 +4,11 @@
 #![expect(clippy::unwrap_used, reason = "a test helper may panic like the test itself")]
 #![expect(clippy::print_stderr, reason = "a test prints its seed and what it observed")]
 
+#[path = "../support/deadline.rs"]
+mod deadline;
+#[path = "../support/default_signals.rs"]
+mod default_signals;
+
 mod features;
 mod fuzz;
 mod generated;

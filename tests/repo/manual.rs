@@ -1,12 +1,14 @@
 //! Checks the manual without starting a node: its contents, links and layout, and `rqctl manual`.
 
-use std::{collections::BTreeSet, path::Path, process::Command};
+use std::{collections::BTreeSet, path::Path};
 
 use rq_tests::{
     binaries::{rqctl, workspace_root},
     manual::{blocks, documents, read},
 };
 use rqctl::manual::{PAGES, RUNBOOKS};
+
+use crate::deadline;
 
 /// The lines of a document outside its code blocks.
 fn prose(text: &str) -> impl Iterator<Item = &str> {
@@ -21,7 +23,7 @@ fn anchor(heading: &str) -> String {
 
 /// Runs `rqctl`, and returns its exit code and standard output.
 fn run(arguments: &[&str]) -> (i32, String) {
-    let output = Command::new(rqctl()).args(arguments).output().unwrap();
+    let output = deadline::command(rqctl()).args(arguments).output().unwrap();
     (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
 }
 

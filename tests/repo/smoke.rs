@@ -1,6 +1,6 @@
 //! A smoke test of the three real programs together. The end-to-end tier tests them in depth.
 
-use std::{path::Path, process::Command};
+use std::path::Path;
 
 use rq_tests::{
     Node,
@@ -9,10 +9,12 @@ use rq_tests::{
 };
 use tempfile::TempDir;
 
+use crate::deadline;
+
 /// Runs `rqsh` or `rqctl` against a node, without the developer's profiles, and returns its standard output.
 fn run(program: &Path, node: &Node, arguments: &[&str]) -> String {
     let home = TempDir::new().unwrap();
-    let mut command = Command::new(program);
+    let mut command = deadline::command(program);
     command.env_clear().env("HOME", home.path()).env("TMPDIR", home.path());
     let output = command.args(["--host", node.http_addr()]).args(arguments).output().unwrap();
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));

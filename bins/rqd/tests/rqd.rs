@@ -1,10 +1,13 @@
 //! A smoke test of the executable. `rq-tests` tests its behavior, and relies on this file to have it built.
 
-use std::process::Command;
+#[path = "../../../tests/support/deadline.rs"]
+mod deadline;
+#[path = "../../../tests/support/default_signals.rs"]
+mod default_signals;
 
 #[test]
 fn the_version_is_printed_and_a_wrong_flag_is_refused() {
-    let run = |flag: &str| Command::new(env!("CARGO_BIN_EXE_rqd")).arg(flag).output().unwrap();
+    let run = |flag: &str| deadline::command(env!("CARGO_BIN_EXE_rqd")).arg(flag).output().unwrap();
     let version = run("-version");
     assert!(version.status.success());
     assert!(version.stderr.is_empty());
@@ -17,9 +20,9 @@ fn the_version_is_printed_and_a_wrong_flag_is_refused() {
 
 #[test]
 fn the_version_names_the_commit_of_a_checkout() {
-    let output = Command::new(env!("CARGO_BIN_EXE_rqd")).arg("-version").output().unwrap();
+    let output = deadline::command(env!("CARGO_BIN_EXE_rqd")).arg("-version").output().unwrap();
     let version = String::from_utf8(output.stdout).unwrap();
-    let is_tracked = Command::new("git")
+    let is_tracked = deadline::command("git")
         .args(["ls-files", "--error-unmatch", "build.rs"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{
-    MockCluster, Outcome, database, home, names, program, run,
+    MockCluster, Outcome, database, deadline, home, names, program, run,
     server::{Server, Step, closed_address, http_response},
     sqlite,
 };
@@ -396,10 +396,10 @@ fn an_interrupted_backup_leaves_the_old_file_or_none() {
                     partial.map(|name| fs::metadata(home.path().join(name)).unwrap().len());
                 server.seen().len() > asked && length >= Some(u64::from(sent > head + CHUNK_BYTES))
             };
-            while !is_begun() {
+            deadline::wait_until(|| {
                 assert_eq!(child.try_wait().unwrap(), None, "it exited after {sent} bytes");
-                thread::sleep(Duration::from_millis(2));
-            }
+                is_begun()
+            });
             let kill = Command::new("kill").args(["-s", signal, &child.id().to_string()]).status();
             assert!(kill.unwrap().success());
             assert_eq!(child.wait().unwrap().code(), code, "{signal} after {sent} bytes");

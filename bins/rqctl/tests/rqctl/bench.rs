@@ -14,7 +14,7 @@ use std::{
 use serde_json::{Value, json};
 
 use crate::{
-    Outcome, home, program, run,
+    Outcome, deadline, home, program, run,
     server::{Seen, Server, Step, http_response},
 };
 
@@ -201,9 +201,7 @@ fn the_table_is_dropped_unless_keep_is_set() {
         let mut command = program(home.path(), &[&all, words].concat());
         let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         if let Some(signal) = signal {
-            while !node.seen().iter().any(is_load) {
-                thread::sleep(Duration::from_millis(1));
-            }
+            deadline::wait_until(|| node.seen().iter().any(is_load));
             let kill = Command::new("kill").args(["-s", signal, &child.id().to_string()]).status();
             assert!(kill.unwrap().success());
         }

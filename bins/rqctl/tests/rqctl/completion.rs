@@ -6,7 +6,7 @@ use super::*;
 fn offered(home: &TempDir, line: &[&str]) -> Vec<String> {
     let script = "eval \"$(\"$0\" completion bash)\"; COMP_WORDS=(\"$@\"); COMP_CWORD=$(($# - 1)); COMP_TYPE=9; \
                   _clap_complete_rqctl rqctl \"${@: -1}\" 2> /dev/null; printf '%s\\n' \"${COMPREPLY[@]}\"";
-    let output = Command::new("bash")
+    let output = deadline::command("bash")
         .args(["-c", script, env!("CARGO_BIN_EXE_rqctl"), "rqctl"])
         .args(line)
         .env_clear()

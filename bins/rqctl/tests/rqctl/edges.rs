@@ -81,7 +81,7 @@ fn an_unwritable_destination_is_reported() {
     let host = server.address.as_str();
     // A file size limit simulates a full disk.
     let script = "trap '' XFSZ; ulimit -f 8; exec \"$@\"";
-    let mut command = Command::new("bash");
+    let mut command = deadline::command("bash");
     command.args(["-c", script, "bash", env!("CARGO_BIN_EXE_rqctl"), "backup", "create", "copy"]);
     let full = command.args(["--host", host]).env("HOME", home.path()).current_dir(home.path());
     let full = Outcome::from(full.output().unwrap());

@@ -5,6 +5,11 @@
 #[path = "../../../../crates/base/rq-client/tests/server/mod.rs"]
 mod server;
 
+#[path = "../../../../tests/support/deadline.rs"]
+mod deadline;
+#[path = "../../../../tests/support/default_signals.rs"]
+mod default_signals;
+
 #[path = "../../../rqsh/tests/rqsh/pseudo_terminal.rs"]
 mod pseudo_terminal;
 
@@ -64,7 +69,7 @@ impl From<Output> for Outcome {
 
 /// The program with `home` as its working and home directory, and no terminal for prompts.
 fn program(home: &Path, words: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rqctl"));
+    let mut command = deadline::command(env!("CARGO_BIN_EXE_rqctl"));
     command.args(words).env_clear().env("HOME", home).current_dir(home).stdin(Stdio::null());
     command
 }

@@ -3,14 +3,12 @@
 use std::{
     fs,
     process::{Command, Stdio},
-    thread,
-    time::Duration,
 };
 
 use serde_json::{Value, json};
 
 use crate::{
-    MockCluster, Outcome, home, program, run,
+    MockCluster, Outcome, deadline, home, program, run,
     server::{Seen, Server, Step, http_response},
 };
 
@@ -312,9 +310,7 @@ fn an_interrupted_load_reports_its_exact_progress() {
     fs::write(home.path().join("a.csv"), format!("id\n{rows}")).unwrap();
     let words = ["load", "a.csv", "--table", "t", "--batch", "1", "--host", &node.address];
     let child = program(home.path(), &words).stderr(Stdio::piped()).spawn().unwrap();
-    while node.seen().len() < 10 {
-        thread::sleep(Duration::from_millis(1));
-    }
+    deadline::wait_until(|| node.seen().len() >= 10);
     let kill = Command::new("kill").args(["-s", "INT", &child.id().to_string()]).status();
     assert!(kill.unwrap().success());
     let ended = Outcome::from(child.wait_with_output().unwrap());

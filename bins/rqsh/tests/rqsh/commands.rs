@@ -8,14 +8,12 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
-    thread,
-    time::Duration,
 };
 
 use serde_json::{Value, json};
 
 use crate::{
-    home, node, play, program,
+    deadline, home, node, play, program,
     prompt::{Terminal, interactive_node},
     run, sent,
     server::{Seen, Server, Step, http_response},
@@ -253,9 +251,7 @@ fn a_killed_shell_leaves_no_partial_output_file() {
     });
     let mut shell = program(home.path(), &[&node.address]).stdin(Stdio::piped()).spawn().unwrap();
     shell.stdin.take().unwrap().write_all(b".once rows.csv\nSELECT 1;").unwrap();
-    while !is_asked.load(Ordering::SeqCst) {
-        thread::sleep(Duration::from_millis(5));
-    }
+    deadline::wait_until(|| is_asked.load(Ordering::SeqCst));
     shell.kill().unwrap();
     shell.wait().unwrap();
     assert_eq!(fs::read_dir(home.path()).unwrap().count(), 0);
@@ -272,16 +268,12 @@ fn an_interrupted_query_is_cancelled_on_the_server() {
     let mut terminal = Terminal::start(&home(), &node.address);
     terminal.expect("weak> ");
     terminal.type_keys("SELECT slow;\r");
-    while !node.seen().iter().any(|seen| seen.body.ends_with(b"slow;\"]")) {
-        thread::sleep(Duration::from_millis(5));
-    }
+    deadline::wait_until(|| node.seen().iter().any(|seen| seen.body.ends_with(b"slow;\"]")));
     terminal.type_keys("\x03");
     terminal.expect("interrupted");
     terminal.expect("weak> ");
     // The server stops a query when its client disconnects; the shell continues.
-    while !has_ended.load(Ordering::SeqCst) {
-        thread::sleep(Duration::from_millis(5));
-    }
+    deadline::wait_until(|| has_ended.load(Ordering::SeqCst));
     terminal.type_keys(".exit\r");
     assert_eq!(terminal.end(), Some(0));
 }

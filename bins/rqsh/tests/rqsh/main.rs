@@ -5,6 +5,11 @@
 #[path = "../../../../crates/base/rq-client/tests/server/mod.rs"]
 mod server;
 
+#[path = "../../../../tests/support/deadline.rs"]
+mod deadline;
+#[path = "../../../../tests/support/default_signals.rs"]
+mod default_signals;
+
 /// How dot commands and flags affect the output.
 mod commands;
 
@@ -59,7 +64,7 @@ impl From<Output> for RunOutput {
 
 /// Prepares the program with `home` as its working and home directory.
 fn program(home: &Path, words: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rqsh"));
+    let mut command = deadline::command(env!("CARGO_BIN_EXE_rqsh"));
     let path = std::env::var_os("PATH").unwrap_or_default();
     command.args(words).env_clear().env("PATH", path).env("HOME", home).current_dir(home);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -536,7 +541,7 @@ fn a_broken_pipe_is_not_an_error() {
     let program = format!("'{}' {} -c", env!("CARGO_BIN_EXE_rqsh"), node.address);
     // The second `.watch` would run forever if it ignored the closed pipe.
     let script = format!("{program} 'SELECT 1' | true && {program} '.watch 0 SELECT 1' | true");
-    let mut bash = Command::new("bash");
+    let mut bash = deadline::command("bash");
     bash.args(["-o", "pipefail", "-c", &script]).env("HOME", home.path());
     let ended: RunOutput = bash.output().unwrap().into();
     assert_eq!((ended.code, ended.stderr.as_str()), (Some(0), ""));

@@ -17,7 +17,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use crate::{
-    home, play,
+    deadline, home, play,
     pseudo_terminal::{PseudoTerminal, TIMEOUT},
     server::{Seen, Server, Step, http_response},
 };
@@ -140,9 +140,7 @@ fn the_prompt_runs_statements_and_ctrl_c_cancels_one() {
     terminal.expect(&prompt);
     // Ctrl-C cancels the statement, and the shell continues.
     terminal.type_keys("SELECT slow;\r");
-    while !node.seen().iter().any(|seen| seen.body.ends_with(b"slow;\"]")) {
-        thread::sleep(Duration::from_millis(10));
-    }
+    deadline::wait_until(|| node.seen().iter().any(|seen| seen.body.ends_with(b"slow;\"]")));
     terminal.type_keys("\x03");
     terminal.expect("interrupted");
     terminal.expect(&prompt);
@@ -201,9 +199,7 @@ fn an_interrupted_write_reports_its_outcome() {
     let interrupt = |terminal: &mut Terminal, value: &str| {
         terminal.expect("weak> ");
         terminal.type_keys(&format!("INSERT INTO t VALUES ({value}); SELECT 1;\r"));
-        while !statements(&node).last().is_some_and(|sql| sql.contains(value)) {
-            thread::sleep(Duration::from_millis(5));
-        }
+        deadline::wait_until(|| statements(&node).last().is_some_and(|sql| sql.contains(value)));
         terminal.type_keys("\x03");
         terminal.expect("waiting for its outcome");
     };
@@ -228,9 +224,7 @@ fn an_interrupted_command_reports_its_outcome() {
     ] {
         let node = Server::start(|_| vec![Step::Hold]);
         let mut terminal = Terminal::start(&home(), &format!("{} -c '{text}'", node.address));
-        while node.seen().is_empty() {
-            thread::sleep(Duration::from_millis(5));
-        }
+        deadline::wait_until(|| !node.seen().is_empty());
         terminal.type_keys("\x03");
         terminal.expect(said);
         if code == 7 {
@@ -255,9 +249,7 @@ fn a_transaction_with_unknown_outcome_is_not_reported_as_rolled_back() {
     let mut terminal = Terminal::start(&home(), &node.address);
     terminal.expect("weak> ");
     terminal.type_keys("BEGIN; INSERT INTO t VALUES (1); COMMIT;\r");
-    while !was_sent.load(Ordering::SeqCst) {
-        thread::sleep(Duration::from_millis(5));
-    }
+    deadline::wait_until(|| was_sent.load(Ordering::SeqCst));
     terminal.type_keys("\x03");
     terminal.expect("waiting for its outcome");
     terminal.type_keys("\x03");
@@ -298,12 +290,13 @@ fn schema_changes_by_other_clients_are_detected() {
     terminal.expect("weak> ");
     for (begun, table) in [("us", "users"), ("goo", "goods")] {
         let completed = format!("SELECT * FROM {table};");
-        while !statements(&node).contains(&completed) {
+        deadline::wait_until(|| {
             terminal.complete(&format!("SELECT * FROM {begun}\t"), "");
             terminal.type_keys(";\r");
             terminal.expect("1 row, ");
             terminal.expect("weak> ");
-        }
+            statements(&node).contains(&completed)
+        });
         is_changed.store(true, Ordering::SeqCst);
     }
     terminal.type_keys(".exit\r");
@@ -525,12 +518,10 @@ fn the_shell_fails_over_to_a_discovered_member() {
     let mut terminal = Terminal::start(&home, &first.address);
     terminal.expect("weak> ");
     // The member list loads in the background. Once the shell shows a node ID, it has the list.
-    loop {
+    deadline::wait_until(|| {
         terminal.type_keys("SELECT 1;\r");
-        if terminal.expect("weak> ").contains("node n2") {
-            break;
-        }
-    }
+        terminal.expect("weak> ").contains("node n2")
+    });
     terminal.type_keys("SELECT lost;\r");
     terminal.expect("1 row, ");
     terminal.expect(&format!("{} weak> ", second.address));
@@ -553,13 +544,11 @@ fn the_shell_stays_with_its_host_while_it_responds() {
     let mut terminal = Terminal::start(&home, &format!("{},{}", first.address, second.address));
     let prompt = format!("{} weak> ", first.address);
     terminal.expect(&prompt);
-    loop {
+    deadline::wait_until(|| {
         terminal.type_keys("SELECT 1;\r");
         // The shell learned the members from the other host.
-        if terminal.expect(&prompt).contains("node n2") {
-            break;
-        }
-    }
+        terminal.expect(&prompt).contains("node n2")
+    });
     terminal.type_keys(".nodes\r");
     terminal.expect("leader");
     terminal.expect(&prompt);

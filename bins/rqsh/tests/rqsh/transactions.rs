@@ -1,9 +1,7 @@
 //! Transactions at the prompt, on a server that hangs or loses responses.
 
-use std::{thread, time::Duration};
-
 use crate::{
-    home,
+    deadline, home,
     prompt::{Terminal, interactive_node},
     server::{
         Server, Step,
@@ -36,9 +34,7 @@ fn ctrl_c_aborts_the_transaction_and_exit_rolls_it_back() {
     let home = home();
     let (node, mut terminal) = begin(&home, Vec::new());
     terminal.type_keys("slow;\r");
-    while !statements(&node).iter().any(|sql| sql == "slow;") {
-        thread::sleep(Duration::from_millis(5));
-    }
+    deadline::wait_until(|| statements(&node).iter().any(|sql| sql == "slow;"));
     terminal.type_keys("\x03");
     terminal.expect("The transaction is aborted");
     terminal.expect("tx(1) aborted> ");
