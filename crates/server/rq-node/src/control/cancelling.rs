@@ -122,7 +122,7 @@ impl Cancel<'_> {
                 Err(Error::Unauthorized(_)) => "does not give this user the permission leader-ops",
                 Err(_) => "is unreachable, and every member must agree",
             };
-            if Instant::now() >= deadline || self.reads.state.progress.is_stopping() {
+            if Instant::now() >= deadline || self.reads.state.health.is_stopping() {
                 return Err(CancelError::Refused(format!("node {name} {problem}")));
             }
             sleep(POLL_INTERVAL).await;

@@ -55,7 +55,7 @@ pub(crate) async fn watch(state: Weak<StateLayer>, signs_at_start: CorruptionSig
     let mut pause = POLL_INTERVAL;
     loop {
         sleep(pause).await;
-        let Some(state) = state.upgrade().filter(|state| !state.progress.is_stopping()) else {
+        let Some(state) = state.upgrade().filter(|state| !state.health.is_stopping()) else {
             return;
         };
         let began = Instant::now();
@@ -72,15 +72,14 @@ pub(crate) async fn watch(state: Weak<StateLayer>, signs_at_start: CorruptionSig
 
 /// Returns the triggers that are now dealt with, and whether a check has run.
 fn check_if_due(state: &StateLayer, handled: Triggers) -> (Triggers, bool) {
-    let record = &state.progress.damage;
+    let record = &state.health.damage;
     record.store_if_outdated();
     let (signs, last_change) = (CorruptionSigns::current(), Some(state.progress.last_change()));
     let is_requested = signs.checks != handled.signs.checks;
     let is_due = if record.is_reported() {
         is_requested || last_change != handled.last_change || record.version() != handled.report
     } else {
-        signs.errors != handled.signs.errors
-            || (is_requested && state.progress.has_possible_damage())
+        signs.errors != handled.signs.errors || (is_requested && state.health.has_possible_damage())
     };
     if !is_due {
         return (Triggers { signs, ..handled }, false);
@@ -105,7 +104,7 @@ fn check_if_due(state: &StateLayer, handled: Triggers) -> (Triggers, bool) {
     if is_intact {
         tracing::info!(component = "store", "the database has passed an integrity check");
         if is_requested {
-            state.progress.set_possible_damage(None);
+            state.health.set_possible_damage(None);
         }
         if !former.is_empty() {
             // The archive may still remember other contents for the pages that were damaged.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use rq_api::disk::ApplyState;
 
-use crate::state_machine::progress::Progress;
+use crate::state_machine::health::Health;
 
 /// What this layer offers to the higher ones.
 pub(crate) struct ReplicationLayer {
@@ -27,12 +27,12 @@ pub(crate) struct ReplicationLayer {
 
 impl ReplicationLayer {
     /// Whether this node can apply writes. Other members and the tools rely on this state.
-    pub(crate) fn apply_state(&self, progress: &Progress) -> ApplyState {
-        match self.receiver.obstacle(progress.applied().index) {
+    pub(crate) fn apply_state(&self, health: &Health) -> ApplyState {
+        match self.receiver.obstacle(health.progress.applied().index) {
             Some(cause) => ApplyState::CannotApply {
                 reason: format!("it needs a snapshot, and cannot store one: {cause}"),
             },
-            None => progress.apply_state(),
+            None => health.apply_state(),
         }
     }
 }

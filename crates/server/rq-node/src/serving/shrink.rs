@@ -337,7 +337,7 @@ impl Shrinks {
         let engine = Arc::clone(&state.engine);
         let is_truncated =
             truncates && self.blocking(move || Ok(engine.request_truncation())).await == Ok(true);
-        let apply_state = self.transactions.replication.apply_state(&state.progress);
+        let apply_state = self.transactions.replication.apply_state(&state.health);
         let is_stalled = apply_state.obstacle().is_some();
         let file_bytes = state.engine.database_file_bytes();
         FileReport { applied_index, is_truncated, is_stalled, file_bytes }

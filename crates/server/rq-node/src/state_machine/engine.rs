@@ -35,9 +35,9 @@ use crate::{
             incoming_loads::{self, IncomingLoads},
         },
         cdc::Changes,
+        health::Health,
         history::History,
         parking::Parking,
-        progress::Progress,
         spare_tracker::SpareTracker,
     },
 };
@@ -108,7 +108,7 @@ impl Engine {
         database: Database,
         parking: Arc<Parking>,
         (changes, history): (&Arc<Changes>, &Arc<History>),
-        progress: &Arc<Progress>,
+        health: &Arc<Health>,
         metrics: &Arc<Metrics>,
         environment: &Environment,
         directory: &Path,
@@ -116,8 +116,8 @@ impl Engine {
         let Database { writer, checkpointer, readers, replacer, opened } = database;
         let execution = environment.execution;
         let wal = checkpointer.wal_size();
-        progress.gauge.set_database_bytes(writer.database_bytes());
-        let durability = Arc::new(Durability::new(checkpointer, Arc::clone(progress), execution));
+        health.gauge.set_database_bytes(writer.database_bytes());
+        let durability = Arc::new(Durability::new(checkpointer, Arc::clone(health), execution));
         let incoming = directory.join(incoming_loads::DIRECTORY);
         let incoming_loads = IncomingLoads::open(Arc::clone(&environment.files), &incoming)
             .map_err(|error| OpenError::Log(format!("{}: {error}", incoming.display())))?;
@@ -133,7 +133,7 @@ impl Engine {
             incoming_loads: Arc::clone(&incoming_loads),
             changes: Arc::clone(changes),
             history: Arc::clone(history),
-            progress: Arc::clone(progress),
+            health: Arc::clone(health),
             clock: Arc::clone(&environment.clock),
             metrics: Arc::clone(metrics),
         };
@@ -150,7 +150,7 @@ impl Engine {
             incoming_loads,
             commits,
             parking,
-            gauge: Arc::clone(&progress.gauge),
+            gauge: Arc::clone(&health.gauge),
             checks: AtomicU64::new(0),
             last_bytes: AtomicU64::new(0),
             idle_checks: AtomicU64::new(0),

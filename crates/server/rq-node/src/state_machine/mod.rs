@@ -6,6 +6,7 @@ pub(crate) mod cdc;
 pub(crate) mod current_entry;
 pub(crate) mod damage;
 pub(crate) mod engine;
+pub(crate) mod health;
 pub(crate) mod history;
 pub(crate) mod parking;
 pub(crate) mod progress;
@@ -18,6 +19,7 @@ use std::sync::Arc;
 pub(crate) struct StateLayer {
     pub(crate) engine: Arc<engine::Engine>,
     pub(crate) progress: Arc<progress::Progress>,
+    pub(crate) health: Arc<health::Health>,
     pub(crate) space: Arc<space::DiskSpace>,
     pub(crate) copier: backup::DatabaseCopier,
     pub(crate) changes: Arc<cdc::Changes>,

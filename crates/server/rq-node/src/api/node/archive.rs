@@ -83,13 +83,13 @@ impl Node {
 
     /// The pages in use that are known to have changed without a commit.
     pub fn changed_pages(&self) -> Vec<ChangedPage> {
-        self.inner().state.progress.damage.changed_pages()
+        self.inner().state.health.damage.changed_pages()
     }
 
     /// Reports the database as damaged, because these pages in use have changed without a commit.
     /// Waits for the disk.
     pub fn report_changed_pages(&self, pages: &[ChangedPage]) {
-        self.inner().state.progress.damage.add_pages(pages);
+        self.inner().state.health.damage.add_pages(pages);
     }
 
     /// The pages that were written after the entry `index`, if this process has opened the

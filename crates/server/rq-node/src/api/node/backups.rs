@@ -48,7 +48,7 @@ impl Node {
 
     /// Whether this node reports that its database is damaged. Its backups must then displace no others.
     pub fn reports_damage(&self) -> bool {
-        self.inner().state.progress.damage.is_reported()
+        self.inner().state.health.damage.is_reported()
     }
 
     /// Like [`Self::backup`], but reads nothing yet. The result can be written only as

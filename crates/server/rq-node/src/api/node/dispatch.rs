@@ -374,7 +374,7 @@ impl Node {
                 inner.replication.consensus.barrier().await.map(|_| RpcResponse::Done(()))
             }
             RpcRequest::ReadIndex(()) => {
-                inner.state.progress.check_has_initial_database()?;
+                inner.state.health.check_has_initial_database()?;
                 inner.read_index().await.map(RpcResponse::Index)
             }
             RpcRequest::Reach(query) => Ok(reads.passing.report(query.index).await.into()),

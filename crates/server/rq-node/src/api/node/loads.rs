@@ -172,7 +172,7 @@ impl Node {
     /// Whether this node is not ready and refuses reads and backups, in any role, because its
     /// cluster has not restored its initial database yet. A leader tells its followers so.
     pub fn set_lacks_initial_database(&self, lacks: bool) {
-        self.inner().state.progress.set_lacks_initial_database(lacks);
+        self.inner().state.health.set_lacks_initial_database(lacks);
     }
 
     /// Replaces the database with a SQLite file as soon as this node is the leader, unless the database has data by

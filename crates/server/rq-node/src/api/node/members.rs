@@ -115,6 +115,6 @@ impl Node {
 
     /// Why this node no longer participates in its cluster, if so: it has stopped after a failure, or was excluded.
     pub fn stop_reason(&self) -> Option<String> {
-        self.inner().state.progress.stop_reason()
+        self.inner().state.health.stop_reason()
     }
 }

@@ -105,7 +105,7 @@ impl Node {
     /// The local fault that prevents this node from applying committed entries, if any: a full disk, an I/O error, a lock
     /// held by another program.
     pub fn apply_fault(&self) -> Option<String> {
-        self.inner.state.progress.apply_fault()
+        self.inner.state.health.apply_fault()
     }
 
     /// The statistics of the statements that ran on this node, by descending total time.
@@ -147,7 +147,7 @@ impl Node {
     #[crate::boxed]
     pub async fn stopped(&self) -> String {
         loop {
-            if let Some(reason) = self.inner.state.progress.stopped() {
+            if let Some(reason) = self.inner.state.health.stopped() {
                 return reason;
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -179,7 +179,7 @@ impl Node {
     }
 
     pub(crate) fn open_inner(&self) -> Result<&Arc<Inner>, Error> {
-        self.inner.state.progress.check_open()?;
+        self.inner.state.health.check_open()?;
         Ok(&self.inner)
     }
 
@@ -192,16 +192,16 @@ impl Inner {
     fn is_ready(&self) -> bool {
         let view = self.replication.consensus.view();
         let writes = &self.serving.writes;
-        let lacks_initial_database = self.state.progress.lacks_initial_database()
+        let lacks_initial_database = self.state.health.lacks_initial_database()
             || (view.leads && writes.awaits_initial_database.load(Ordering::Relaxed));
         view.leader.is_some() && !view.pending && !lacks_initial_database
             && self.has_caught_up(&view)
             // The repeated copies during an upgrade must not take a node out of service.
-&& (self.state.progress.awaits_copy() || !self.replication.receiver.is_needed(self.state.progress.applied().index))
-            && self.state.progress.stop_reason().is_none()
-            && !self.state.progress.is_outvoted()
+&& (self.state.health.awaits_copy() || !self.replication.receiver.is_needed(self.state.progress.applied().index))
+            && self.state.health.stop_reason().is_none()
+            && !self.state.health.is_outvoted()
             && self.serving.reads.archive_readers.as_ref().is_none_or(|it| it.readers().is_ok())
-            && !self.state.progress.is_stopping()
+            && !self.state.health.is_stopping()
     }
 
     /// Whether this node has applied everything that was committed when it came back. A leader has done so once it has

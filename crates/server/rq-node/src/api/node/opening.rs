@@ -58,8 +58,8 @@ use crate::{
         stores::Stores,
     },
     state_machine::{
-        StateLayer, backup::DatabaseCopier, damage::DamageRecord, engine::Engine, parking::Parking,
-        progress::Progress, space::DiskSpace,
+        StateLayer, backup::DatabaseCopier, damage::DamageRecord, engine::Engine, health::Health,
+        parking::Parking, progress::Progress, space::DiskSpace,
     },
 };
 
@@ -120,7 +120,7 @@ impl Node {
     #[crate::boxed]
     pub async fn shutdown(&self) {
         let inner = &self.inner;
-        inner.state.progress.begin_stopping();
+        inner.state.health.begin_stopping();
         inner.base.environment.network.listen(None);
         // Needs a timeout: Raft waits for the entry being applied, however long that takes.
         drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, inner.replication.consensus.shutdown()).await);
@@ -169,14 +169,14 @@ impl LowerLayers {
         let stores = Stores::open(options, environment)?;
         check_compatibility(options, &stores)?;
         let parking = parking(environment, &stores)?;
-        let progress = progress(environment, &stores, &parking);
+        let health = health(environment, &stores, &parking);
         let Stores { cluster, paths, log, database, metrics, changes, history, gauge } = stores;
         let StoredState { applied, membership, .. } = database.opened.state.clone();
         let stored = raft::membership::stored(membership.as_ref()).map_err(OpenError::Log)?;
         let root = &options.directory;
         let recorders = (&changes, &history);
         let engine =
-            Engine::start(database, parking, recorders, &progress, &metrics, environment, root)?;
+            Engine::start(database, parking, recorders, &health, &metrics, environment, root)?;
         if stored.membership().nodes().any(|(_, it)| it.sqlite_version() != environment.sqlite()) {
             // Rule 3 of `control/upgrading`.
             engine.durability.make_durable().await.map_err(OpenError::Log)?;
@@ -195,10 +195,10 @@ impl LowerLayers {
             metrics.recoveries.add(1);
             engine.parking.record_recovery(log.state().next).map_err(OpenError::Recovery)?;
         }
-        let store = log_store(environment, &paths, &log, &progress, &engine, &metrics)?;
+        let store = log_store(environment, &paths, &log, &health, &engine, &metrics)?;
         let machine = StateMachine::new(
             Arc::clone(&engine.applier),
-            Arc::clone(&progress),
+            Arc::clone(&health),
             Arc::clone(&engine.durability),
             store.clone(),
             stored,
@@ -214,7 +214,7 @@ impl LowerLayers {
             log.state().next,
         );
         let consensus =
-            Consensus::start(connector, Arc::clone(&progress), &options.timing, store, machine)
+            Consensus::start(connector, Arc::clone(&health), &options.timing, store, machine)
                 .await?;
         let space = Arc::new(DiskSpace::new(&gauge, &history, &engine.wal, root, &paths.scratch));
         let copier = DatabaseCopier::new(&engine, &space, environment, &paths, &options.limits);
@@ -230,7 +230,9 @@ impl LowerLayers {
             log_limit: Arc::default(),
             archived: ArchivePosition::default(),
         });
-        let state = Arc::new(StateLayer { engine, progress, space, copier, changes, history });
+        let progress = Arc::clone(&health.progress);
+        let state =
+            Arc::new(StateLayer { engine, progress, health, space, copier, changes, history });
         let router = router(&base, &consensus);
         let client = router.client.clone();
         let replication = ReplicationLayer { consensus, log, client, router, transfers, receiver };
@@ -275,13 +277,14 @@ fn parking(environment: &Environment, stores: &Stores) -> Result<Arc<Parking>, O
 }
 
 /// Creates the shared state, with the report of damage that an earlier process has left.
-fn progress(environment: &Environment, stores: &Stores, parking: &Parking) -> Arc<Progress> {
+fn health(environment: &Environment, stores: &Stores, parking: &Parking) -> Arc<Health> {
     let applied = stores.database.opened.state.applied;
-    let mut progress = Progress::new(applied, Arc::clone(&stores.gauge));
+    let progress = Progress::new(applied).with_fence(Arc::clone(&parking.fence));
+    let mut health = Health::new(Arc::new(progress), Arc::clone(&stores.gauge));
     if environment.execution == Execution::Threads {
-        progress.damage = DamageRecord::open(&environment.files, &stores.paths.raft);
+        health.damage = DamageRecord::open(&environment.files, &stores.paths.raft);
     }
-    Arc::new(progress.with_fence(Arc::clone(&parking.fence)))
+    Arc::new(health)
 }
 
 /// Creates the log store for Raft.
@@ -289,13 +292,14 @@ fn log_store(
     environment: &Environment,
     paths: &Paths,
     log: &Log,
-    progress: &Arc<Progress>,
+    health: &Arc<Health>,
     engine: &Engine,
     metrics: &Arc<Metrics>,
 ) -> Result<LogStore, OpenError> {
     let void = recovery::void_entries(&*environment.files, &paths.raft)?;
-    let (progress, durability) = (Arc::clone(progress), Arc::clone(&engine.durability));
-    let store = LogStore::new(log.clone(), Arc::clone(&progress), durability, Arc::clone(metrics));
+    let progress = &health.progress;
+    let durability = Arc::clone(&engine.durability);
+    let store = LogStore::new(log.clone(), Arc::clone(health), durability, Arc::clone(metrics));
     let store = store.without(void);
     let last_change = store.last_change(progress.last_change());
     progress.record_change(*engine.last_change_at_opening.get_or_init(|| last_change));

@@ -86,7 +86,7 @@ impl Node {
             database: inner.database_status(),
             directory: inner.base.options.directory.clone(),
             free_bytes: inner.state.space.gauge.free_bytes(),
-            apply_state: inner.replication.apply_state(&inner.state.progress),
+            apply_state: inner.replication.apply_state(&inner.state.health),
             disk_users: inner.state.disk_users(&inner.base.options.directory),
             temporary_bytes: inner.state.space.temporary_bytes(),
             lagging_voters: inner.control.membership.lagging_voters(),
@@ -138,7 +138,7 @@ impl Inner {
 
     /// The node's current impairments.
     fn impairments(&self) -> Vec<Impairment> {
-        let mut impairments = self.state.progress.impairments();
+        let mut impairments = self.state.health.impairments();
         for impairment in &mut impairments {
             if let Impairment::SlowEntry { client, .. } = impairment {
                 *client = self.slow_client().map(|client| client.to_string());
@@ -314,8 +314,8 @@ impl Inner {
         let view = self.replication.consensus.view();
         let last = self.replication.log.state().last;
         // A node that has stopped accepts no entries either.
-        let has_stopped = self.state.progress.stop_reason().is_some();
-        let disk = if has_stopped { DiskState::Stuck } else { self.state.progress.disk() };
+        let has_stopped = self.state.health.stop_reason().is_some();
+        let disk = if has_stopped { DiskState::Stuck } else { self.state.health.disk() };
         let may_lead = self.replication.consensus.may_lead(self.base.environment.sqlite());
         let space = self.serving.hosting.space_report();
         let may_lead = may_lead && space.is_none_or(Hosting::has_space_to_lead);
@@ -340,12 +340,12 @@ impl Inner {
             process: (!has_stopped).then_some(self.control.membership.process),
             free_bytes: self.state.space.gauge.free_bytes(),
             disk_report: self.serving.writes.space.own_report(),
-            is_damaged: self.state.progress.damage.is_reported(),
-            cannot_apply: self.replication.apply_state(&self.state.progress).obstacle().is_some(),
+            is_damaged: self.state.health.damage.is_reported(),
+            cannot_apply: self.replication.apply_state(&self.state.health).obstacle().is_some(),
             memory_bytes: Some(self.base.options.limits.memory_bytes),
             space,
             bootstraps: self.control.membership.candidates.is_candidate(),
-            lacks_initial_database: self.state.progress.lacks_initial_database(),
+            lacks_initial_database: self.state.health.lacks_initial_database(),
             recovered_from: self.serving.hosting.recovered_from(),
             refusal_codes: refusals
                 .iter()

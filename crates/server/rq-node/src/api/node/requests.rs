@@ -227,7 +227,7 @@ impl Inner {
         tag: Option<Tag>,
         wait_timeout: Duration,
     ) -> Result<AcceptedRequest<'_>, Error> {
-        self.state.progress.check_open()?;
+        self.state.health.check_open()?;
         refuse_disallowed(&request.statements)?;
         self.count(&request);
         let (only_reads, request) = match request.kind {
@@ -262,7 +262,7 @@ impl Inner {
         }
 
         let consensus = &self.replication.consensus;
-        let is_joining = self.state.progress.lacks_initial_database() && !consensus.leads();
+        let is_joining = self.state.health.lacks_initial_database() && !consensus.leads();
         if level == Level::None || !is_joining {
             return Ok(false);
         }
@@ -392,7 +392,7 @@ impl Node {
         if inner.serving.writes.awaits_initial_database.load(Ordering::Relaxed)
             && inner.replication.consensus.leader().is_none_or(|leader| leader.id == self.id())
         {
-            inner.state.progress.check_has_initial_database()?;
+            inner.state.health.check_has_initial_database()?;
         }
         if request.statements.iter().any(|statement| reads_pages(&statement.sql, request.kind)) {
             Box::pin(inner.permit_pages(route)).await?;

@@ -49,14 +49,14 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         drop(node);
         tokio::time::sleep(interval + random).await;
         let Some(node) = membership.upgrade() else { return };
-        if node.state.progress.is_stopping() || node.state.progress.stop_reason().is_some() {
+        if node.state.health.is_stopping() || node.state.health.stop_reason().is_some() {
             return;
         }
         // The cluster may have switched while this node was down.
         if let Some(release) = node.base.options.compatible_with
             && let Err(reason) = release.check_rules(node.replication.consensus.rules())
         {
-            node.state.progress.set_stopped(reason);
+            node.state.health.set_stopped(reason);
             return;
         }
         node.check_own_entry().await;

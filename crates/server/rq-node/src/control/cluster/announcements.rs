@@ -64,7 +64,7 @@ impl Membership {
             return;
         }
         let now_ms = self.now_ms();
-        if self.state.progress.is_stopping() || !self.state.progress.record_removed(now_ms) {
+        if self.state.health.is_stopping() || !self.state.progress.record_removed(now_ms) {
             return;
         }
         if let Err(reason) = self.base.identity.record_removed(Some(now_ms)) {

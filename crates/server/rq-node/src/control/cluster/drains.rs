@@ -68,7 +68,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         // A member has caught up if it applies `committed` within this pause.
         tokio::time::sleep(CHECK_INTERVAL).await;
         let Some(node) = membership.upgrade() else { return };
-        if node.state.progress.is_stopping() {
+        if node.state.health.is_stopping() {
             return;
         }
         node.update_timers(&mut timers);
@@ -243,7 +243,7 @@ impl Membership {
                 process: Some(self.process),
                 uptime_ms: self.opened_at.elapsed().as_millis().try_into().ok(),
                 applied_index: self.state.progress.applied().index,
-                disk: self.state.progress.disk().number(),
+                disk: self.state.health.disk().number(),
                 ..Metadata::default()
             });
         }

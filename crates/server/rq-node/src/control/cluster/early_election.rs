@@ -33,7 +33,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     let mut has_exited = false;
     loop {
         let Some(node) = membership.upgrade() else { return };
-        if node.state.progress.is_stopping() || node.replication.consensus.has_ended() {
+        if node.state.health.is_stopping() || node.replication.consensus.has_ended() {
             return;
         }
         let delay = node.replication.consensus.early_election_delay();
@@ -114,7 +114,7 @@ impl Membership {
         let mut rivals = reports.iter().filter(|report| report.disk_state() != DiskState::Stuck);
         votes > voters.len() / 2
             && rivals.all(|rival| self.rank(rival) < own_rank)
-            && self.state.progress.disk() != DiskState::Stuck
+            && self.state.health.disk() != DiskState::Stuck
             && !self.replication.consensus.is_joint_consensus()
             && self.replication.consensus.silent_term() == Some(term)
     }

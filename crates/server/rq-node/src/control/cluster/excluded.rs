@@ -43,7 +43,7 @@ impl Membership {
             )
         };
         if newcomer.raft_id == self.base.identity.raft_id {
-            let is_other = process != self.process && self.state.progress.stop_reason().is_none();
+            let is_other = process != self.process && self.state.health.stop_reason().is_none();
             return is_other.then(|| duplicate(&self.base.options.raft_addr));
         }
         let dialled = self.base.identity.address(newcomer.raft_id, &known.raft_addr);
@@ -92,7 +92,7 @@ impl Membership {
 
     /// Marks this node as excluded, and stops its Raft.
     pub(crate) fn exclude_itself(&self, reason: &str) {
-        if self.state.progress.set_excluded(reason) {
+        if self.state.health.set_excluded(reason) {
             let consensus = self.replication.consensus.clone();
             // In a task of its own, because shutdown waits for the entry being applied.
             tokio::spawn(async move { consensus.shutdown().await });

@@ -13,7 +13,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     let mut is_due = false;
     loop {
         let Some(node) = membership.upgrade() else { return };
-        if node.state.progress.is_stopping() || node.replication.consensus.has_ended() {
+        if node.state.health.is_stopping() || node.replication.consensus.has_ended() {
             return;
         }
         let timeouts = *node.replication.consensus.timeouts();

@@ -161,10 +161,10 @@ impl Membership {
                         Ok(()) => return Ok(()),
                         Err(JoinFailure { refused }) => is_refused = refused,
                     }
-                    if self.state.progress.is_stopping() {
+                    if self.state.health.is_stopping() {
                         return Err("stopped while joining".to_owned());
                     }
-                    if let Some(reason) = self.state.progress.stop_reason() {
+                    if let Some(reason) = self.state.health.stop_reason() {
                         return Err(reason);
                     }
                     // An existing member does not need the join to succeed; it has announced its address.
@@ -253,7 +253,7 @@ impl Membership {
     /// Fails if a cluster knows this node, which has then lost its data. Without addresses, the node cannot wait to join.
     async fn refuse_beside_survivor(&self) -> Result<(), Error> {
         let Some(objection) = self.listen_for_survivors().await else { return Ok(()) };
-        Err(Error::Membership(match self.state.progress.earlier_cluster() {
+        Err(Error::Membership(match self.state.health.earlier_cluster() {
             Some(cluster) => earlier_incarnation(&self.base.identity.name, &cluster),
             None => format!("this node must be started with -join: {objection}"),
         }))
@@ -497,10 +497,10 @@ impl Membership {
     ) -> Result<(), String> {
         self.candidates.expect(expect);
         loop {
-            if self.state.progress.is_stopping() {
+            if self.state.health.is_stopping() {
                 return Err("stopped while forming a cluster".to_owned());
             }
-            if let Some(reason) = self.state.progress.stop_reason() {
+            if let Some(reason) = self.state.health.stop_reason() {
                 return Err(reason);
             }
             if !self.has_moved() && self.has_joined().await {

@@ -131,7 +131,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     let (mut logged, mut preference) = (Vec::new(), Preference::default());
     loop {
         let Some(node) = membership.upgrade() else { return };
-        if node.state.progress.is_stopping() || node.is_retired.load(Ordering::Acquire) {
+        if node.state.health.is_stopping() || node.is_retired.load(Ordering::Acquire) {
             return;
         }
         let (prober, targets) = (node.prober(), node.probe_targets());

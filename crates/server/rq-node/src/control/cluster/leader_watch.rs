@@ -125,9 +125,9 @@ impl Membership {
 fn report_raft_stopped(membership: &Membership) {
     let Some(reason) = membership.replication.consensus.view().exit_reason else { return };
     let is_intentional = membership.is_retired.load(Ordering::Acquire)
-        || membership.state.progress.stop_reason().is_some();
-    if !membership.state.progress.is_stopping() && !is_intentional {
-        membership.state.progress.set_stopped(reason);
+        || membership.state.health.stop_reason().is_some();
+    if !membership.state.health.is_stopping() && !is_intentional {
+        membership.state.health.set_stopped(reason);
     }
 }
 

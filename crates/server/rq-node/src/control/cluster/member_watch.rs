@@ -35,7 +35,7 @@ pub(crate) async fn maintain(membership: Weak<Membership>) {
     let mut next_check = Instant::now();
     loop {
         let Some(node) = membership.upgrade() else { return };
-        if node.state.progress.is_stopping() {
+        if node.state.health.is_stopping() {
             return;
         }
         let leads = node.replication.consensus.leads();

@@ -24,7 +24,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let Some(node) = membership.upgrade() else { return };
-        if node.state.progress.is_stopping() || node.state.progress.stop_reason().is_some() {
+        if node.state.health.is_stopping() || node.state.health.stop_reason().is_some() {
             return;
         }
         if node.replication.consensus.leader().is_some() {

@@ -69,7 +69,7 @@ impl Membership {
     /// Compares this node's settings with the leader's, and logs once if they differ.
     pub(crate) fn compare_settings(&self, leaders: &Settings) {
         let differing = difference(&self.base.write_limits.settings(), leaders);
-        if let Some(warning) = self.state.progress.record_settings_mismatch(differing) {
+        if let Some(warning) = self.state.health.record_settings_mismatch(differing) {
             tracing::warn!(component = "store", "{warning}");
         }
     }

@@ -49,7 +49,7 @@ impl Membership {
             return None;
         }
         let evidence = lock(&self.survivor).clone().or_else(|| {
-            let cluster = self.state.progress.earlier_cluster()?;
+            let cluster = self.state.health.earlier_cluster()?;
             Some(format!("a member of cluster {cluster:.64} still calls this node"))
         })?;
         Some(format!(

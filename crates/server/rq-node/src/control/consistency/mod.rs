@@ -32,7 +32,7 @@ use crate::{
     base::{BaseLayer, observe::status::Explanation},
     control::consistency::repair::RepairInbox,
     replication::{ReplicationLayer, rpc::client::CONTACT_TIMEOUT},
-    state_machine::{StateLayer, engine::Engine, progress::Progress},
+    state_machine::{StateLayer, engine::Engine, health::Health},
 };
 
 /// Number of recent checksums kept for members that lag.
@@ -68,7 +68,7 @@ pub(crate) struct Copies {
 
 /// Runs checks until the node stops.
 pub(crate) async fn watch(node: Weak<Checks>) {
-    let running = || node.upgrade().filter(|node| !node.state.progress.is_stopping());
+    let running = || node.upgrade().filter(|node| !node.state.health.is_stopping());
     let Some(interval) = running().map(|node| node.base.options.check_interval) else { return };
     let mut tracker = None;
     loop {
@@ -77,16 +77,16 @@ pub(crate) async fn watch(node: Weak<Checks>) {
         }
         let Some(checks) = running() else { return };
         let is_alone = checks.replication.consensus.is_alone();
-        let has_stopped = checks.state.progress.stop_reason().is_some();
+        let has_stopped = checks.state.health.stop_reason().is_some();
         if is_alone || has_stopped {
-            checks.state.progress.set_divergence(None);
+            checks.state.health.set_divergence(None);
         }
         if has_stopped {
             tracker = None;
             continue;
         }
         let known = tracker.take().unwrap_or_else(|| Tracker::new(&checks.state.engine.readers));
-        let parts = (Arc::clone(&checks.state.engine), Arc::clone(&checks.state.progress));
+        let parts = (Arc::clone(&checks.state.engine), Arc::clone(&checks.state.health));
         drop(checks);
         let Some((known, check)) = next_check(known, parts, interval, is_alone).await else {
             continue;
@@ -105,7 +105,7 @@ pub(crate) async fn watch(node: Weak<Checks>) {
 /// members'. `None` if the database is being replaced or cannot be read; the applier reports such faults.
 async fn next_check(
     mut tracker: Tracker,
-    (engine, progress): (Arc<Engine>, Arc<Progress>),
+    (engine, health): (Arc<Engine>, Arc<Health>),
     interval: Duration,
     is_alone: bool,
 ) -> Option<(Tracker, Option<(u64, u64)>)> {
@@ -123,7 +123,7 @@ async fn next_check(
             tracker = engine.applier.cut(tracker).ok()?;
         }
         let mut moment = tracker.finish().ok()?;
-        progress.damage.add_pages(&moment.changed_pages);
+        health.damage.add_pages(&moment.changed_pages);
         if is_alone {
             return Some((tracker, None));
         }
@@ -157,14 +157,14 @@ impl Checks {
             response.map(|metadata| (metadata.checks, metadata.is_damaged)).unwrap_or_default()
         });
         let (checks, is_damaged): (Vec<_>, Vec<_>) = join_all(probes).await.into_iter().unzip();
-        let is_in_conflict = self.state.progress.is_in_conflict();
+        let is_in_conflict = self.state.health.is_in_conflict();
         let found = verdict_despite_damage(&own, &checks, &is_damaged, is_in_conflict);
         let Some((index, verdict)) = found else { return };
         self.base.metrics.checks.add(1);
         let is_outvoted = matches!(verdict, Verdict::Outvoted(_));
         let is_new = self
             .state
-            .progress
+            .health
             .set_divergence((verdict != Verdict::Agreed).then_some((index, is_outvoted)));
         match verdict {
             Verdict::Agreed => {}

@@ -105,7 +105,7 @@ impl Checks {
             Err(reason) => format!("the replaced database was not kept: {reason}"),
         };
         self.wait_until_resumed(index).await?;
-        self.state.progress.set_divergence(None);
+        self.state.health.set_divergence(None);
         self.base.metrics.repairs.add(1);
         tracing::info!(
             component = "store",
@@ -176,7 +176,7 @@ impl Checks {
         let mut before = None;
         while responded.elapsed() < SOURCE_TIMEOUT
             && progressed.elapsed() < PROGRESS_TIMEOUT
-            && !self.state.progress.is_stopping()
+            && !self.state.health.is_stopping()
         {
             sleep(PROBE_INTERVAL).await;
             if self.replication.client.metadata(address, CONTACT_TIMEOUT).await.is_ok() {
@@ -206,7 +206,7 @@ impl Checks {
     /// Waits until the applier has passed the entries that an installed database holds.
     async fn wait_until_resumed(&self, index: u64) -> Result<(), String> {
         while self.state.progress.wait_applied(index, POLL_INTERVAL).await.is_err() {
-            if self.state.progress.is_stopping() || self.state.progress.stop_reason().is_some() {
+            if self.state.health.is_stopping() || self.state.health.stop_reason().is_some() {
                 return Err("this node has stopped".to_owned());
             }
         }
@@ -225,7 +225,7 @@ impl Checks {
             .ok_or_else(|| Error::Membership("the requesting node is not a member".to_owned()))?
             .peer;
         self.state.progress.wait_applied(index, STEP_TIMEOUT).await?;
-        if self.state.progress.is_outvoted() {
+        if self.state.health.is_outvoted() {
             return Err(Error::NotReady);
         }
         let (cluster, from) =

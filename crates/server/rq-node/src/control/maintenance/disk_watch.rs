@@ -57,7 +57,7 @@ pub(crate) async fn watch(maintainer: Weak<Maintainer>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let Some(node) = maintainer.upgrade() else { return };
-        if node.state.progress.is_stopping() {
+        if node.state.health.is_stopping() {
             return;
         }
         node.check_disk(&mut watch).await;
@@ -154,16 +154,16 @@ impl Maintainer {
     async fn check_disk(&self, watch: &mut DiskWatch) {
         let election = self.base.options.timing.election_timeout;
         let stuck = watch.is_stuck(&self.replication.log.state(), election);
-        let state =
-            if stuck || self.state.progress.is_unwritable() || self.state.progress.is_outvoted() {
-                DiskState::Stuck
-            } else if self.state.space.gauge.last().is_below_limit() {
-                DiskState::Short
-            } else {
-                DiskState::Healthy
-            };
-        self.state.progress.set_disk(state);
-        if !self.state.progress.is_outvoted() {
+        let state = if stuck || self.state.health.is_unwritable() || self.state.health.is_outvoted()
+        {
+            DiskState::Stuck
+        } else if self.state.space.gauge.last().is_below_limit() {
+            DiskState::Short
+        } else {
+            DiskState::Healthy
+        };
+        self.state.health.set_disk(state);
+        if !self.state.health.is_outvoted() {
             watch.log_state_change(state);
         }
         let leader_known = self.replication.consensus.leader().is_some();
@@ -201,9 +201,9 @@ impl Maintainer {
         watch.handovers.record(now);
         let reason = if must_yield {
             "that node's version of SQLite leads the cluster"
-        } else if self.state.progress.is_outvoted() {
+        } else if self.state.health.is_outvoted() {
             "this node's database has diverged"
-        } else if self.state.progress.is_apply_stalled() {
+        } else if self.state.health.is_apply_stalled() {
             "entries cannot be applied here"
         } else {
             "this node's disk is full or unresponsive"
@@ -257,7 +257,7 @@ impl Maintainer {
                 Ok(metadata) if metadata.raft_id == member.raft_id => {
                     (metadata.disk_state(), member)
                 }
-                _ if self.state.progress.disk() == DiskState::Healthy => (DiskState::Stuck, member),
+                _ if self.state.health.disk() == DiskState::Healthy => (DiskState::Stuck, member),
                 // A member that is alive but does not report its disk may still be better than one whose disk is stuck.
                 _ => (DiskState::Short, member),
             }

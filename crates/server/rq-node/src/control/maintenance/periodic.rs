@@ -23,7 +23,7 @@ use std::{
 
 use rq_sql::Statement;
 use rq_sqlite::{Maintenance, OLDEST_RULES};
-use rq_storage::{Execution, Health, Log};
+use rq_storage::{Execution, Log};
 
 use crate::{
     Error, Request,
@@ -37,7 +37,7 @@ use crate::{
     state_machine::{
         apply::unlogged::UnloggedMarker,
         engine::Engine,
-        {current_entry::CurrentEntry, progress::Progress},
+        {current_entry::CurrentEntry, health::Health, progress::Progress},
     },
 };
 
@@ -81,22 +81,22 @@ pub(crate) fn start(maintainer: &Arc<Maintainer>) -> std::io::Result<Vec<Periodi
 /// Checkpoints the WAL when it is due.
 struct CheckpointTask {
     parts: Arc<Engine>,
-    progress: Arc<Progress>,
+    health: Arc<Health>,
     limits: Limits,
 }
 
 impl CheckpointTask {
     fn new(maintainer: &Arc<Maintainer>) -> Self {
-        let (parts, progress) =
-            (Arc::clone(&maintainer.state.engine), Arc::clone(&maintainer.state.progress));
-        Self { parts, progress, limits: maintainer.base.options.limits }
+        let parts = Arc::clone(&maintainer.state.engine);
+        let health = Arc::clone(&maintainer.state.health);
+        Self { parts, health, limits: maintainer.base.options.limits }
     }
 
     fn start_maintenance(&self) {
         if let Some(reason) = self.parts.lost_file() {
-            return self.progress.set_stopped(reason);
+            return self.health.set_stopped(reason);
         }
-        let due = self.progress.gauge.last().checkpoint_threshold();
+        let due = self.health.gauge.last().checkpoint_threshold();
         self.parts.checkpoint_if_due(self.limits.wal_bytes_max, due);
         let wal_growth_max = self.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
         self.parts.reclaim_space(wal_growth_max);
@@ -109,24 +109,25 @@ impl CheckpointTask {
 struct DiskPoller {
     parts: Arc<Engine>,
     log: Log,
-    progress: Arc<Progress>,
+    health: Arc<Health>,
 }
 
 impl DiskPoller {
     fn new(maintainer: &Arc<Maintainer>) -> Self {
-        let (parts, progress) =
-            (Arc::clone(&maintainer.state.engine), Arc::clone(&maintainer.state.progress));
-        Self { parts, log: maintainer.replication.log.clone(), progress }
+        let parts = Arc::clone(&maintainer.state.engine);
+        let health = Arc::clone(&maintainer.state.health);
+        Self { parts, log: maintainer.replication.log.clone(), health }
     }
 
     fn poll_disk(&self) {
         // The next checkpoint must be able to extend the database file, or the WAL stays forever.
         let file_bytes = self.parts.wal.database_file_bytes();
-        let growth = self.progress.gauge.database_bytes().saturating_sub(file_bytes);
+        let growth = self.health.gauge.database_bytes().saturating_sub(file_bytes);
         self.log.leave_free(growth.min(self.parts.wal_file_bytes()));
         self.log.poll();
-        self.progress.set_log_waits_for_space(self.log.health() == Health::WaitingForSpace);
-        self.progress.gauge.measure();
+        self.health
+            .set_log_waits_for_space(self.log.health() == rq_storage::Health::WaitingForSpace);
+        self.health.gauge.measure();
     }
 }
 
@@ -172,7 +173,7 @@ impl MaintenanceTask {
         loop {
             tokio::time::sleep(TASK_INTERVAL).await;
             let Some(maintainer) = maintainer.upgrade() else { return };
-            if maintainer.state.progress.is_stopping() {
+            if maintainer.state.health.is_stopping() {
                 return;
             }
             if let Some((checkpoints, disk)) = &self.inline {
@@ -256,8 +257,8 @@ impl MaintenanceTask {
         }
         if let Err(error) = maintainer.snapshot(None).await {
             // A snapshot is made between two entries, so a long write only postpones it.
-            let progress = &maintainer.state.progress;
-            if progress.slow_entry().is_some() && !progress.is_apply_stalled() {
+            let state = &maintainer.state;
+            if state.progress.slow_entry().is_some() && !state.health.is_apply_stalled() {
                 return;
             }
             maintainer.base.metrics.snapshots_failed.add(1);
@@ -360,7 +361,7 @@ impl Maintainer {
             return Ok(false);
         }
         // A repaired database is ahead of entries that the applier still reads from the log.
-        if self.state.progress.is_outvoted() {
+        if self.state.health.is_outvoted() {
             return Ok(false);
         }
         let snapshot = self.replication.consensus.snapshot(applied.index).await?;
@@ -393,7 +394,7 @@ impl Maintainer {
     pub(crate) fn unpurgeable_log_bytes(&self) -> Option<u64> {
         let bytes = self.replication.log.state().bytes_on_disk;
         (bytes > self.base.options.snapshots.log_bytes_max
-            && (self.state.progress.is_apply_stalled() || self.state.progress.awaits_copy()))
+            && (self.state.health.is_apply_stalled() || self.state.health.awaits_copy()))
         .then_some(bytes)
     }
 

@@ -46,8 +46,8 @@ use crate::{
         rpc::forward::Router,
     },
     state_machine::{
+        health::Stall,
         parking::{Obstacle, ParkedEntry, Parking, Skippable},
-        progress::Stall,
     },
 };
 
@@ -63,7 +63,7 @@ const FENCE_INTERVAL: Duration = Duration::from_millis(50);
 
 fn running(node: &Weak<Checks>) -> Option<Arc<Checks>> {
     node.upgrade().filter(|node| {
-        !node.state.progress.is_stopping() && node.state.progress.stop_reason().is_none()
+        !node.state.health.is_stopping() && node.state.health.stop_reason().is_none()
     })
 }
 
@@ -204,9 +204,9 @@ impl Case {
             |id| self.reports.get(id).is_some_and(|report| report.parking.parked.is_none());
         if is_cancel && deciders.iter().any(is_running) {
             // That decider will promise or finish, so nothing is wrong.
-            let progress = Arc::clone(&node.state.progress);
+            let health = Arc::clone(&node.state.health);
             let clear_stall = move |_: &Parking, _: &mut Writer| {
-                progress.set_apply_stalled(None);
+                health.set_apply_stalled(None);
                 Ok(())
             };
             self.while_parked(node, clear_stall).await?;
@@ -241,7 +241,7 @@ impl Case {
                 if let Obstacle::Failed(failure) = &self.parked.obstacle
                     && (self.deciders.len() == 1 || is_corruption(failure))
                 {
-                    node.state.progress.set_possible_damage(Some((index, failure.clone())));
+                    node.state.health.set_possible_damage(Some((index, failure.clone())));
                 }
             }
             SkipDecision::Follow { confirmed, mut skipped } => {
@@ -293,9 +293,9 @@ impl Case {
             }
         };
         let stall = Stall { index: self.parked.index, reason, remedy, disk_full: false };
-        let progress = Arc::clone(&node.state.progress);
+        let health = Arc::clone(&node.state.health);
         let show = move |_: &Parking, _: &mut Writer| {
-            progress.set_apply_stalled(Some(stall));
+            health.set_apply_stalled(Some(stall));
             Ok(())
         };
         // This fails only if the node is stopping.

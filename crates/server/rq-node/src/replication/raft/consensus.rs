@@ -53,7 +53,7 @@ use crate::{
         observe::status::{Member, Role},
         options::Timing,
     },
-    state_machine::{parking::Parking, progress::Progress},
+    state_machine::{health::Health, parking::Parking, progress::Progress},
 };
 
 /// Receives what an entry did and its index, or why it failed. It is closed without a value if the outcome is unknown.
@@ -85,6 +85,7 @@ pub(crate) struct Consensus {
     /// The last term in which this node transferred leadership but could not store its vote for the new leader.
     transferred_term: Arc<AtomicU64>,
     progress: Arc<Progress>,
+    health: Arc<Health>,
     acknowledged: Arc<Acknowledgements>,
     pub(crate) refusals: Arc<Refusals>,
     pub(crate) deliveries: Arc<Deliveries>,
@@ -137,7 +138,7 @@ impl Consensus {
     /// The timeouts contradict each other, or the log does not match the state machine.
     pub(crate) async fn start(
         connector: Connector,
-        progress: Arc<Progress>,
+        health: Arc<Health>,
         timing: &Timing,
         log: LogStore,
         machine: StateMachine,
@@ -170,7 +171,8 @@ impl Consensus {
             latencies,
             elections_enabled: Arc::new(AtomicBool::new(true)),
             transferred_term: Arc::default(),
-            progress,
+            progress: Arc::clone(&health.progress),
+            health,
             acknowledged,
             refusals,
             deliveries,
@@ -199,7 +201,7 @@ impl Consensus {
     /// Raft has stopped or is stopping.
     pub(crate) async fn is_initialized(&self) -> Result<bool, Error> {
         // openraft would also log an error.
-        if self.progress.is_stopping() {
+        if self.health.is_stopping() {
             return Err(Error::ShuttingDown);
         }
         let response = self.raft.is_initialized().await;
@@ -284,7 +286,7 @@ impl Consensus {
 
     /// Creates the handler for Raft requests of other members.
     pub(crate) fn handler(&self, cluster: Arc<LocalIdentity>, log: Log) -> RaftHandler {
-        RaftHandler::new(self.raft.clone(), cluster, Arc::clone(&self.progress), log)
+        RaftHandler::new(self.raft.clone(), cluster, Arc::clone(&self.health), log)
     }
 
     /// Creates the installer for snapshots from other members.
@@ -293,7 +295,7 @@ impl Consensus {
         cluster: Arc<LocalIdentity>,
         parking: Arc<Parking>,
     ) -> SnapshotInstaller {
-        SnapshotInstaller::new(self.raft.clone(), cluster, Arc::clone(&self.progress), parking)
+        SnapshotInstaller::new(self.raft.clone(), cluster, Arc::clone(&self.health), parking)
     }
 
     pub(super) fn raft(&self) -> &Raft {

@@ -36,7 +36,7 @@ use super::{
 use crate::{
     base::{disk_state::DiskState, identity::LocalIdentity, log_limit::LogLimit},
     replication::raft::log_capacity::has_capacity,
-    state_machine::progress::Progress,
+    state_machine::{health::Health, progress::Progress},
 };
 
 /// How often a delayed heartbeat checks whether the log has been written.
@@ -47,6 +47,7 @@ pub(crate) struct RaftHandler {
     raft: Raft,
     cluster: Arc<LocalIdentity>,
     progress: Arc<Progress>,
+    health: Arc<Health>,
     log: Log,
     log_limit: LogLimit,
     /// The error that has made this handler stop the node.
@@ -57,13 +58,14 @@ impl RaftHandler {
     pub(crate) fn new(
         raft: Raft,
         cluster: Arc<LocalIdentity>,
-        progress: Arc<Progress>,
+        health: Arc<Health>,
         log: Log,
     ) -> Self {
         Self {
             raft,
             cluster,
-            progress,
+            progress: Arc::clone(&health.progress),
+            health,
             log,
             log_limit: LogLimit::default(),
             stop_cause: OnceLock::new(),
@@ -97,7 +99,7 @@ impl RaftHandler {
 
     async fn dispatch(&self, raw: RawRequest) -> RaftResponse {
         let Header { leads, acknowledged, .. } = raw.header;
-        if let Some(reason) = self.progress.stop_reason() {
+        if let Some(reason) = self.health.stop_reason() {
             let text = format!("the node no longer participates in the cluster: {reason}");
             let kinds = self.stop_cause.get().map(|cause| cause.kinds()).unwrap_or_default();
             return RaftResponse::Refused(PeerFailure::new(text, kinds));
@@ -116,7 +118,7 @@ impl RaftHandler {
             RaftRequest::Append(request)
                 if !has_capacity(&self.log, client_bytes(&request)).await =>
             {
-                self.progress.record_rejected_entries(request.leader_commit.map(|id| id.index()));
+                self.health.record_rejected_entries(request.leader_commit.map(|id| id.index()));
                 RaftResponse::Refused(PeerError::DiskFull.into())
             }
             RaftRequest::Append(request) => {
@@ -166,7 +168,7 @@ impl RaftHandler {
     /// leader that can commit nothing, and that leader's clients would wait without limit.
     async fn wait_while_log_hangs(&self) {
         let mut flushes = None;
-        while self.progress.disk() == DiskState::Stuck && !self.progress.is_stopping() {
+        while self.health.disk() == DiskState::Stuck && !self.health.is_stopping() {
             let log = self.log.state();
             if log.unflushed_bytes == 0 || *flushes.get_or_insert(log.flushes) != log.flushes {
                 return;
@@ -191,7 +193,7 @@ impl RaftHandler {
             return false;
         }
         self.stop_cause.get_or_init(|| PeerError::Diverged);
-        self.progress.set_stopped(divergence::stop_reason(applied));
+        self.health.set_stopped(divergence::stop_reason(applied));
         self.stop_raft();
         true
     }
@@ -206,7 +208,7 @@ impl RaftHandler {
         if own.is(&header.cluster) {
             return;
         }
-        self.progress.record_earlier_incarnation(&header.cluster);
+        self.health.record_earlier_incarnation(&header.cluster);
         let members = self.raft.metrics().borrow_watched().membership_config.clone();
         let members: Vec<_> = members.membership().nodes().map(|(id, _)| *id).collect();
         let is_beside_leader = members == [own.raft_id] && header.leads;
@@ -216,14 +218,14 @@ impl RaftHandler {
             return;
         }
         if is_beside_leader {
-            self.progress.reject_all_reads();
+            self.health.reject_all_reads();
         }
         let reason = format!(
             "{}, and restart this node. Writes that this node has accepted stay in its data directory: rqctl runbook \
              two-clusters",
             earlier_incarnation(&own.name, &header.cluster)
         );
-        if self.progress.set_excluded(&reason) {
+        if self.health.set_excluded(&reason) {
             self.stop_raft();
             if let Err(error) = own.record_displaced(&header.cluster) {
                 tracing::warn!(component = "store", "cannot record the older cluster: {error}");
@@ -247,7 +249,7 @@ impl RaftHandler {
             return false;
         }
         self.stop_cause.get_or_init(|| PeerError::LostEntries);
-        self.progress.set_excluded(&exclusion_reason(reach, acknowledged));
+        self.health.set_excluded(&exclusion_reason(reach, acknowledged));
         self.stop_raft();
         true
     }

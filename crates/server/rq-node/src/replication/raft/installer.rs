@@ -18,7 +18,7 @@ use super::{
 use crate::{
     base::identity::LocalIdentity,
     replication::{raft::handler::admit, snapshot::Installer},
-    state_machine::{parking::Parking, progress::Progress},
+    state_machine::{health::Health, parking::Parking},
 };
 
 /// How often to check whether the node has stopped while it waits for entries to be applied.
@@ -28,7 +28,7 @@ const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) struct SnapshotInstaller {
     raft: Raft,
     cluster: Arc<LocalIdentity>,
-    progress: Arc<Progress>,
+    health: Arc<Health>,
     parking: Arc<Parking>,
 }
 
@@ -36,10 +36,10 @@ impl SnapshotInstaller {
     pub(crate) fn new(
         raft: Raft,
         cluster: Arc<LocalIdentity>,
-        progress: Arc<Progress>,
+        health: Arc<Health>,
         parking: Arc<Parking>,
     ) -> Self {
-        Self { raft, cluster, progress, parking }
+        Self { raft, cluster, health, parking }
     }
 }
 
@@ -53,11 +53,11 @@ impl Installer for SnapshotInstaller {
         closing: Bytes,
         arrival: Arrival,
     ) -> BoxFuture<'static, Result<Bytes, String>> {
-        let (raft, progress) = (self.raft.clone(), Arc::clone(&self.progress));
+        let (raft, health) = (self.raft.clone(), Arc::clone(&self.health));
         let parking = Arc::clone(&self.parking);
         Box::pin(async move {
             let path = arrival.path.clone();
-            let installed = install(&raft, &progress, &parking, &closing, arrival).await;
+            let installed = install(&raft, &health, &parking, &closing, arrival).await;
             // The file remains if Raft ignored the snapshot, because there is a new leader or this node is already
             // ahead of it.
             if let Err(error) = fs::remove_file(&path)
@@ -76,7 +76,7 @@ impl Installer for SnapshotInstaller {
 
 async fn install(
     raft: &Raft,
-    progress: &Progress,
+    health: &Health,
     parking: &Parking,
     closing: &[u8],
     arrival: Arrival,
@@ -90,11 +90,11 @@ async fn install(
             applied.term, vote.leader_id.term
         ));
     }
-    wait_applied(raft, progress, parking).await;
-    let own = progress.applied();
+    wait_applied(raft, health, parking).await;
+    let own = health.progress.applied();
     if divergence::is_contradicted_by_database(own, applied) {
         let reason = divergence::stop_reason(own);
-        progress.set_stopped(reason.clone());
+        health.set_stopped(reason.clone());
         drop(raft.shutdown().await);
         return Err(reason);
     }
@@ -113,13 +113,13 @@ async fn install(
 /// Waits until the applier has caught up with the entries that openraft considers applied. Otherwise the installation
 /// would be queued after them, and openraft does not store, vote or respond until an installation is done. A
 /// parked applier installs at once.
-async fn wait_applied(raft: &Raft, progress: &Progress, parking: &Parking) {
+async fn wait_applied(raft: &Raft, health: &Health, parking: &Parking) {
     let metrics = raft.metrics();
-    while !progress.is_stopping() && progress.stop_reason().is_none() {
+    while !health.is_stopping() && health.stop_reason().is_none() {
         let expected = metrics.borrow_watched().last_applied.map_or(0, |id| id.index());
-        if progress.applied().index >= expected || parking.parked().is_some() {
+        if health.progress.applied().index >= expected || parking.parked().is_some() {
             return;
         }
-        drop(progress.wait_applied(expected, STOP_CHECK_INTERVAL).await);
+        drop(health.progress.wait_applied(expected, STOP_CHECK_INTERVAL).await);
     }
 }

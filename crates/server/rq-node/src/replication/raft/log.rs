@@ -36,7 +36,7 @@ use crate::{
         command::{Command, Payload},
         observe::metrics::Metrics,
     },
-    state_machine::{apply::durability::Durability, progress::Progress},
+    state_machine::{apply::durability::Durability, health::Health, progress::Progress},
 };
 
 /// The maximum size of one read, for replication or for applying. A larger entry is read alone.
@@ -65,6 +65,7 @@ const KIND_MEMBERSHIP: u8 = 2;
 pub(crate) struct LogStore {
     log: Log,
     progress: Arc<Progress>,
+    health: Arc<Health>,
     durability: Arc<Durability>,
     unapplied: Arc<Mutex<UnappliedPayloads>>,
     metrics: Arc<Metrics>,
@@ -117,12 +118,20 @@ impl UnappliedPayloads {
 impl LogStore {
     pub(crate) fn new(
         log: Log,
-        progress: Arc<Progress>,
+        health: Arc<Health>,
         durability: Arc<Durability>,
         metrics: Arc<Metrics>,
     ) -> Self {
         let (unapplied, void) = (Arc::default(), Arc::default());
-        Self { log, progress, durability, unapplied, metrics, void }
+        Self {
+            log,
+            progress: Arc::clone(&health.progress),
+            health,
+            durability,
+            unapplied,
+            metrics,
+            void,
+        }
     }
 
     /// Returns a view of the log in which the entries in `void` are read as empty.
@@ -371,7 +380,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let applied = self.progress.applied();
         if applied.index > index.unwrap_or(0) {
             let reason = divergence::stop_reason(applied);
-            self.progress.set_stopped(reason.clone());
+            self.health.set_stopped(reason.clone());
             return Err(io::Error::other(reason));
         }
         lock(&self.unapplied).truncate_after(index);

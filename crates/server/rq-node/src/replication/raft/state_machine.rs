@@ -26,6 +26,7 @@ use super::{
 };
 use crate::state_machine::{
     apply::{Applier, Content, DeferredEntries, Job, durability::Durability},
+    health::Health,
     progress::Progress,
 };
 
@@ -48,6 +49,7 @@ pub(crate) enum DurableFile {
 pub(crate) struct StateMachine {
     applier: Arc<Applier>,
     progress: Arc<Progress>,
+    health: Arc<Health>,
     durability: Arc<Durability>,
     memberships: Arc<Mutex<Memberships>>,
     log: LogStore,
@@ -67,7 +69,7 @@ struct Memberships {
 impl StateMachine {
     pub(crate) fn new(
         applier: Arc<Applier>,
-        progress: Arc<Progress>,
+        health: Arc<Health>,
         durability: Arc<Durability>,
         log: LogStore,
         membership: Stored,
@@ -76,7 +78,16 @@ impl StateMachine {
         let memberships = Memberships { previous: Stored::default(), current: membership };
         let memberships = Arc::new(Mutex::new(memberships));
         let deferred_range = Arc::default();
-        Self { applier, progress, durability, memberships, log, deferred_range, applied_any }
+        Self {
+            applier,
+            progress: Arc::clone(&health.progress),
+            health,
+            durability,
+            memberships,
+            log,
+            deferred_range,
+            applied_any,
+        }
     }
 
     fn applied_log_id(&self) -> Option<LogId> {
@@ -92,7 +103,7 @@ impl StateMachine {
     ) -> Result<(), io::Error> {
         self.applied_any = true;
         let is_behind = self.progress.applied().index + 1 < first;
-        if is_behind && let Some(reason) = self.progress.stopped() {
+        if is_behind && let Some(reason) = self.health.stopped() {
             return Err(io::Error::other(reason));
         }
         if is_behind && run.iter().all(|(_, responder)| responder.is_none()) {

@@ -114,7 +114,7 @@ impl Loads {
     ) -> Result<(), Error> {
         let refused = |reason: &dyn std::fmt::Display| Error::internal(reason.to_string());
         self.state.progress.wait_applied(marker.begun, CHUNK_TIMEOUT).await?;
-        self.state.progress.admit_write()?;
+        self.state.health.admit_write()?;
         let incoming_loads = Arc::clone(&self.state.engine.incoming_loads);
         match step.part {
             Part::Begin if !incoming_loads.is_open(step.load) => Err(Error::conflict(NO_SUCH_LOAD)),
@@ -162,7 +162,7 @@ impl Loads {
             .set_voters(voters.map(|member| member.raft_id).collect());
         let open = self.state.engine.incoming_loads.needed_from();
         // A repaired database is ahead of entries that the applier still reads from the log.
-        if open.is_some_and(|before| before < marker.begun) || self.state.progress.is_outvoted() {
+        if open.is_some_and(|before| before < marker.begun) || self.state.health.is_outvoted() {
             return Ok(());
         }
         // The loads are closed, so the applied index is at or after their last entry.

@@ -53,13 +53,13 @@ impl Loads {
         self: &Arc<Self>,
         file: ScratchFile,
     ) -> Result<bool, ReplacementError> {
-        self.state.progress.check_open()?;
+        self.state.health.check_open()?;
         let mut adopted = self.adopt(file).await?;
         adopted.report = Some(adopted.check().await?);
         // The file may be sent more than once.
         adopted.is_kept = false;
         loop {
-            if self.state.progress.is_stopping() {
+            if self.state.health.is_stopping() {
                 return Err(Error::ShuttingDown.into());
             }
             // The database cannot be read while another node's backup is replacing it.

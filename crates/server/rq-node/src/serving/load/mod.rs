@@ -272,7 +272,7 @@ impl Loads {
     }
 
     fn check_loads_possible(&self) -> Result<(), Error> {
-        self.state.progress.check_open()?;
+        self.state.health.check_open()?;
         if self.replication.consensus.rules() == OLDEST_RULES {
             return Err(Error::Request(
                 Code::NotImplemented,

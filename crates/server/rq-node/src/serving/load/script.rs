@@ -57,7 +57,7 @@ impl Loads {
         self.reads.sync(STEP_TIMEOUT).await?;
         self.writes.kind.forget();
         self.writes.kind.check_accepts_sql()?;
-        if self.state.progress.damage.is_reported() {
+        if self.state.health.damage.is_reported() {
             let work = "a long script, which runs on a copy of that database,";
             return Err(Error::conflict(damage::refusal(work, &self.base.identity.name)).into());
         }

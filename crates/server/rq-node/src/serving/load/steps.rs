@@ -135,7 +135,7 @@ impl Loads {
         if step.part == Part::Abort {
             self.writes.batcher.holds.release(step.load);
         } else {
-            self.state.progress.admit_write()?;
+            self.state.health.admit_write()?;
         }
         if step.part == Part::ChangeMark {
             if !self.replication.consensus.leads() {

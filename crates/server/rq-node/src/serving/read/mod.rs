@@ -172,10 +172,10 @@ impl Reads {
         wait_timeout: Duration,
         policy: LongEntryPolicy,
     ) -> Result<ReadLocation, Error> {
-        if read.level == Level::Linearizable && self.state.progress.lacks_initial_database() {
+        if read.level == Level::Linearizable && self.state.health.lacks_initial_database() {
             Box::pin(self.wait_for_initial_database(wait_timeout)).await;
         }
-        self.state.progress.admit_read()?;
+        self.state.health.admit_read()?;
         // The query of `/readyz` and of other health checks reads no data.
         if !matches!(&read.statements[..], [only] if only.sql == "SELECT 1") {
             self.state.progress.demand.record();
@@ -183,7 +183,7 @@ impl Reads {
         if let Some(archive_readers) = &self.archive_readers {
             return Box::pin(archive_readers.establish(read)).await.map(ReadLocation::Here);
         }
-        if read.level != Level::None && self.state.progress.is_outvoted() {
+        if read.level != Level::None && self.state.health.is_outvoted() {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let mut served = ServiceReport { level: read.level, index: None, served_by: None };
@@ -206,7 +206,7 @@ impl Reads {
                 }
             }
             // A node that no longer participates never catches up, or has diverged.
-            Level::Linearizable if self.state.progress.stop_reason().is_some() => {
+            Level::Linearizable if self.state.health.stop_reason().is_some() => {
                 return Err(self.replication.consensus.not_leader(&self.base.identity));
             }
             Level::Linearizable => {
@@ -250,14 +250,14 @@ impl Reads {
         // Another node grants no read index while its own restore is pending.
         let consensus = &self.replication.consensus;
         if !consensus.leads() && self.sync(timeout).await.is_ok() && !consensus.leads() {
-            self.state.progress.set_lacks_initial_database(false);
+            self.state.health.set_lacks_initial_database(false);
         }
     }
 
     /// Waits until a new leader has applied everything its predecessor acknowledged.
     async fn wait_for_own_term(&self) -> Result<(), Error> {
         let timeout =
-            if self.state.progress.awaits_copy() { ROUND_TIMEOUT } else { NEW_LEADER_TIMEOUT };
+            if self.state.health.awaits_copy() { ROUND_TIMEOUT } else { NEW_LEADER_TIMEOUT };
         let applied = self.state.progress.wait_term(self.replication.consensus.term(), timeout);
         match applied.await {
             Err(Error::NotReady) if !self.replication.consensus.leads() => {
@@ -353,7 +353,7 @@ impl Reads {
         let Some(freshness) = read.freshness.filter(|freshness| !freshness.is_zero()) else {
             return Ok(());
         };
-        if self.state.progress.apply_fault().is_some() || self.state.progress.awaits_copy() {
+        if self.state.health.apply_fault().is_some() || self.state.health.awaits_copy() {
             return Err(Error::StaleRead);
         }
         if self.replication.consensus.leads() {
@@ -439,7 +439,7 @@ impl Reads {
 
     /// Whether this node gets the effects of SQL by copying databases, so that the leader serves a fresh read sooner.
     pub(crate) fn depends_on_copies(&self) -> bool {
-        self.state.progress.awaits_copy()
+        self.state.health.awaits_copy()
             || self.replication.consensus.leader_differs_from(self.base.environment.sqlite())
     }
 
@@ -454,7 +454,7 @@ impl Reads {
 
     /// See [`crate::Node::sync`].
     pub(crate) async fn sync(&self, timeout: Duration) -> Result<(), Error> {
-        self.state.progress.check_open()?;
+        self.state.health.check_open()?;
         let began = Instant::now();
         let index = tokio::time::timeout(timeout, self.confirmations.join())
             .await
@@ -474,7 +474,7 @@ impl Reads {
         if self.base.environment.execution == Execution::Inline {
             return copier.make(form);
         }
-        copier.make_in_background(form, &self.state.progress).await
+        copier.make_in_background(form, &self.state.health).await
     }
 
     /// Checks that the database may be copied. Unless the node's `own` data is wanted, waits until
@@ -484,10 +484,10 @@ impl Reads {
         own: bool,
         wait_timeout: Duration,
     ) -> Result<(), Error> {
-        self.state.progress.check_open()?;
-        self.state.progress.check_has_initial_database()?;
+        self.state.health.check_open()?;
+        self.state.health.check_has_initial_database()?;
         self.base.options.check_own_database()?;
-        if !own && self.state.progress.is_outvoted() {
+        if !own && self.state.health.is_outvoted() {
             return Err(Error::NotReady);
         }
         if !own {

@@ -81,7 +81,7 @@ impl Reads {
         &self,
         work: impl FnOnce(&ReadLimits) -> Result<T, QueryError>,
     ) -> Result<Option<Result<T, QueryError>>, Error> {
-        self.state.progress.admit_read()?;
+        self.state.health.admit_read()?;
         self.state.progress.demand.record();
         let _permit = match self.base.environment.execution {
             Execution::Threads => match self.state.engine.permits.take().await {
@@ -108,7 +108,7 @@ impl Reads {
         statements: Vec<Statement>,
         work: impl FnOnce(&ReadLimits) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        self.state.progress.admit_read()?;
+        self.state.health.admit_read()?;
         self.state.progress.demand.record();
         let read = Request::query(statements, Level::Linearizable);
         let cancel = CancelFlag::new();

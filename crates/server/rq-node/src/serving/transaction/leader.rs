@@ -380,7 +380,7 @@ impl Transactions {
             DryRunError::Local(fault) => {
                 self.state.engine.durability.record_failure(&fault);
                 match fault.kind {
-                    LocalKind::DiskFull => self.state.progress.disk_full().into(),
+                    LocalKind::DiskFull => self.state.health.disk_full().into(),
                     _ => Error::local(&fault).into(),
                 }
             }

@@ -290,7 +290,7 @@ impl Transactions {
         };
         let progress = &self.state.progress;
         let (write, time) = match progress.entry_running_for(LONG_ENTRY) {
-            Some(_) if progress.is_apply_stalled() => return error,
+            Some(_) if self.state.health.is_apply_stalled() => return error,
             Some((entry, time)) => (format!("log entry {}", entry.index), time),
             None => match self.writer_use.running_for(LONG_ENTRY) {
                 Some(call) => (format!("transaction {:016x}", call.transaction), call.time),

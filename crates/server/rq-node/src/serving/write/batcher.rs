@@ -466,7 +466,7 @@ impl BatchLoop {
                 self.refuse(first, &mut next);
                 continue;
             };
-            long_entry::wait_for_end(&self.space.state.progress, &self.consensus).await;
+            long_entry::wait_for_end(&self.space.state.health, &self.consensus).await;
             let batch = self.collect(first, &mut next);
             self.pipeline.requests_taken(batch.len());
             self.send(batch, slot).await;
@@ -636,7 +636,7 @@ impl BatchLoop {
             "an entry names the SQLite under which it was proposed"
         );
         if !has_capacity(&self.space.replication.log, payload.bytes().len() as u64).await {
-            return Waiter::refuse_all(waiters, &self.space.state.progress.disk_full());
+            return Waiter::refuse_all(waiters, &self.space.state.health.disk_full());
         }
         let recorder = DisruptionRecorder {
             command: payload.command().ok(),

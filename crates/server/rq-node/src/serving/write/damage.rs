@@ -14,7 +14,7 @@ impl Writes {
         let Self { base, state, replication, .. } = self;
         let requests = replication.consensus.members().into_iter().map(|member| async move {
             let is_damaged = if member.raft_id == base.identity.raft_id {
-                state.progress.damage.is_reported()
+                state.health.damage.is_reported()
             } else {
                 let address = base.identity.address(member.raft_id, &member.peer.raft_addr);
                 let response = replication.client.metadata(&address, CONTACT_TIMEOUT).await;

@@ -55,9 +55,9 @@ impl Writes {
 
     /// Whether this node can expect to apply further entries soon.
     fn can_apply(&self) -> bool {
-        !self.state.progress.is_stopping()
-            && self.state.progress.stop_reason().is_none()
-            && self.state.progress.disk() != DiskState::Stuck
+        !self.state.health.is_stopping()
+            && self.state.health.stop_reason().is_none()
+            && self.state.health.disk() != DiskState::Stuck
             && !self.replication.consensus.has_ended()
             && !self.replication.consensus.is_stuck_after_transfer()
     }

@@ -147,7 +147,7 @@ impl Writes {
     /// Whether this leader will accept writes once it has copied the database, or has recorded its own upgrade.
     fn awaits_handover(&self) -> bool {
         if self.may_lead() {
-            self.state.progress.awaits_copy()
+            self.state.health.awaits_copy()
         } else {
             self.replication.consensus.is_alone()
         }
@@ -162,7 +162,7 @@ impl Writes {
         let mut remaining = timeout.unwrap_or(Duration::MAX).min(HANDOVER_TIMEOUT);
         while self.awaits_handover()
             && self.replication.consensus.leads()
-            && !self.state.progress.is_stopping()
+            && !self.state.health.is_stopping()
             && remaining > HANDOVER_POLL_INTERVAL
         {
             tokio::time::sleep(HANDOVER_POLL_INTERVAL).await;
@@ -179,13 +179,12 @@ impl Writes {
     /// admitted unless it is [`SpaceUse::Grows`].
     pub(crate) fn admit_as(&self, classify: impl FnOnce() -> SpaceUse) -> Result<(), Error> {
         self.base.options.check_own_database()?;
-        self.state.progress.check_writable()?;
+        self.state.health.check_writable()?;
         if !self.replication.consensus.leads() || !self.may_lead() {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         self.space.admit(classify)?;
-        if self.awaits_initial_database.load(Ordering::Relaxed) || self.state.progress.awaits_copy()
-        {
+        if self.awaits_initial_database.load(Ordering::Relaxed) || self.state.health.awaits_copy() {
             return Err(Error::NotReady);
         }
         Ok(())

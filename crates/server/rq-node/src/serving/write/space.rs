@@ -134,7 +134,7 @@ impl ClusterSpace {
         let mut allowance = self.allowance(rules, false);
         allowance.space.take_if(|_| !work.runs_sql());
         if let Some(limit) = &mut allowance.space {
-            let exceeded = limit.exceeded(self.state.progress.gauge.database_bytes());
+            let exceeded = limit.exceeded(self.state.health.gauge.database_bytes());
             if bytes > SMALL_ENTRY_BYTES.max(exceeded.free / 2) {
                 return Err(Error::Request(Code::BudgetExceeded, exceeded.to_string()));
             }
@@ -152,7 +152,7 @@ impl ClusterSpace {
         let Some(limit) = self.limit(self.replication.consensus.rules()) else { return Ok(()) };
         // The pages go into the log as well.
         let limit = SpaceLimit { capacity: limit.capacity.saturating_sub(bytes), ..limit };
-        let exceeded = limit.exceeded(self.state.progress.gauge.database_bytes());
+        let exceeded = limit.exceeded(self.state.health.gauge.database_bytes());
         if bytes > exceeded.budget { Err(exceeded.to_string()) } else { Ok(()) }
     }
 
@@ -170,11 +170,7 @@ impl ClusterSpace {
         let Some(shortage) = shortage else { return Ok(()) };
         if self.replication.consensus.rules() < RULES_10 {
             // Without a budget, a deletion could fill the disks.
-            return if disk.is_below_limit() {
-                Err(self.state.progress.disk_full())
-            } else {
-                Ok(())
-            };
+            return if disk.is_below_limit() { Err(self.state.health.disk_full()) } else { Ok(()) };
         }
         if classify() == SpaceUse::Grows {
             return Err(shortage.into_error(
@@ -198,7 +194,7 @@ impl ClusterSpace {
 
     /// A node among the leader and the best majority that has less free space than its `floor`.
     fn shortage(&self, floor: impl Fn(DiskReport) -> u64) -> Option<Shortage> {
-        let database_bytes = self.state.progress.gauge.database_bytes();
+        let database_bytes = self.state.health.gauge.database_bytes();
         let free = |report: DiskReport| report.capacity.saturating_sub(database_bytes);
         let is_short = |report| free(report) < floor(report);
         let (node, report) = match self.own_report().filter(|report| is_short(*report)) {

@@ -96,7 +96,7 @@ impl Worker {
         } else {
             self.progress.end_applying();
         }
-        self.progress.set_awaits_copy(matches!(obstacle, Obstacle::OtherSqlite(_)));
+        self.health.set_awaits_copy(matches!(obstacle, Obstacle::OtherSqlite(_)));
         let is_half_applied =
             self.writer.as_ref().is_none_or(|writer| writer.is_half_applied(index));
         let skippable = if is_half_applied { Skippable::Never } else { job.skippable() };
@@ -113,7 +113,7 @@ impl Worker {
     pub(super) fn unpark(&mut self) -> Vec<WaitingEntries> {
         if self.is_parked() {
             self.parking.set_parked(None);
-            self.progress.set_apply_stalled(None);
+            self.health.set_apply_stalled(None);
         }
         std::mem::take(&mut self.backlog)
     }
@@ -127,7 +127,7 @@ impl Worker {
             });
         }
         if !self.is_parked() {
-            self.progress.set_awaits_copy(false);
+            self.health.set_awaits_copy(false);
         }
     }
 }

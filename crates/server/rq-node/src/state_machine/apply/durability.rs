@@ -10,27 +10,27 @@ use rq_sqlite::{Checkpointer, EntryId, LocalError, LocalKind};
 use rq_storage::Execution;
 use rq_sync::lock;
 
-use crate::state_machine::progress::Progress;
+use crate::state_machine::health::Health;
 
 /// Makes the database file durable, using the checkpoint connection.
 pub(crate) struct Durability {
     checkpointer: Arc<Mutex<Option<Checkpointer>>>,
-    progress: Arc<Progress>,
+    health: Arc<Health>,
     execution: Execution,
 }
 
 impl Durability {
     pub(crate) fn new(
         checkpointer: Checkpointer,
-        progress: Arc<Progress>,
+        health: Arc<Health>,
         execution: Execution,
     ) -> Self {
-        Self { checkpointer: Arc::new(Mutex::new(Some(checkpointer))), progress, execution }
+        Self { checkpointer: Arc::new(Mutex::new(Some(checkpointer))), health, execution }
     }
 
     /// The last entry known to be durable in the file.
     pub(crate) fn durable(&self) -> Option<EntryId> {
-        self.progress.durable()
+        self.health.progress.durable()
     }
 
     /// Makes the database file durable up to the last applied entry.
@@ -39,10 +39,10 @@ impl Durability {
     /// A failed sync; nothing may then be purged.
     pub(crate) async fn make_durable(&self) -> Result<Option<EntryId>, String> {
         let checkpointer = Arc::clone(&self.checkpointer);
-        let progress = Arc::clone(&self.progress);
+        let health = Arc::clone(&self.health);
         let sync = move || match lock(&checkpointer).as_mut() {
             Some(checkpointer) => checkpointer.make_durable().map_err(|error| {
-                stop_if_unsynced(&progress, &error);
+                stop_if_unsynced(&health, &error);
                 error.to_string()
             }),
             None => Err("the database has been closed".to_owned()),
@@ -54,7 +54,7 @@ impl Durability {
             }
         };
         if let Some(durable) = durable {
-            self.progress.set_durable(durable);
+            self.health.progress.set_durable(durable);
         }
         Ok(durable)
     }
@@ -89,7 +89,7 @@ impl Durability {
 
     /// Stops the node if the failure is a failed sync.
     pub(crate) fn record_failure(&self, error: &LocalError) {
-        stop_if_unsynced(&self.progress, error);
+        stop_if_unsynced(&self.health, error);
     }
 
     /// Closes the checkpoint connection.
@@ -100,9 +100,9 @@ impl Durability {
 
 /// Stops the node after a failed sync. It must not be retried: unsynced data may be lost from the disk although it can
 /// still be read, and the next sync may report success without it.
-fn stop_if_unsynced(progress: &Progress, error: &LocalError) {
+fn stop_if_unsynced(health: &Health, error: &LocalError) {
     if error.kind == LocalKind::Sync {
-        progress.set_stopped(sync_failure_message(error));
+        health.set_stopped(sync_failure_message(error));
     }
 }
 

@@ -39,7 +39,7 @@ impl Worker {
         faults: FaultPolicy,
         on_stall: &mut dyn FnMut(),
     ) -> Result<LoadStepEffect, String> {
-        let mut stall = StallGuard::new(&self.progress, id.index);
+        let mut stall = StallGuard::new(&self.health, id.index);
         let step_outcome = loop {
             match self.incoming_loads.take(step, id.index) {
                 Ok(result) => break result,
@@ -87,7 +87,7 @@ impl Worker {
         // The snapshot contains every entry that has waited.
         drop(self.unpark());
         let state = self.install(arrival, faults, &mut || {})?;
-        self.progress.set_awaits_copy(false);
+        self.health.set_awaits_copy(false);
         self.incoming_loads.forget_before(state.applied.map_or(0, |applied| applied.index));
         Ok(state)
     }
@@ -123,7 +123,7 @@ impl Worker {
         let applied = arrival.state.applied.ok_or("the received database holds no entry")?;
         let index = applied.index;
         self.progress.visible.raise(index);
-        let mut stall = StallGuard::new(&self.progress, index);
+        let mut stall = StallGuard::new(&self.health, index);
         let former = self.link_old_database();
         self.changes.begin_replacement(index);
         let state = loop {
@@ -161,11 +161,11 @@ impl Worker {
         drop(former.map(rq_storage::Disposable));
         stall.end();
         self.is_decider = None;
-        self.progress.damage.clear();
-        self.progress.set_possible_damage(None);
+        self.health.damage.clear();
+        self.health.set_possible_damage(None);
         if let Some(writer) = &self.writer {
             self.parking.reload_skips(writer);
-            self.progress.gauge.set_database_bytes(writer.database_bytes());
+            self.health.gauge.set_database_bytes(writer.database_bytes());
         }
         self.metrics.restores.add(1);
         Ok(state)
@@ -187,7 +187,7 @@ impl Worker {
         match opened {
             Ok(_) => Ok(()),
             Err(error) => {
-                let mut stall = StallGuard::new(&self.progress, index);
+                let mut stall = StallGuard::new(&self.health, index);
                 self.reopen(error, &durability, &mut stall).map(drop)
             }
         }

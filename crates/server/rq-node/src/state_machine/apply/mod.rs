@@ -68,9 +68,9 @@ use crate::{
     state_machine::{
         apply::{commits::Commits, durability::Durability, incoming_loads::IncomingLoads},
         cdc::Changes,
+        health::Health,
         history::History,
         parking::Parking,
-        progress::Progress,
     },
 };
 
@@ -133,7 +133,7 @@ enum ApplyEvent {
 pub(crate) struct ApplierParts {
     pub(crate) writer: Writer,
     pub(crate) replacer: Replacer,
-    pub(crate) progress: Arc<Progress>,
+    pub(crate) health: Arc<Health>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) durability: Arc<Durability>,
@@ -204,7 +204,7 @@ impl Applier {
     }
 
     /// Queues entries to be applied after everything handed over before. Their outcomes are not reported. If one makes
-    /// the node stop, [`Progress`] says so.
+    /// the node stop, [`Health`] says so.
     ///
     /// # Errors
     /// The applier has stopped.

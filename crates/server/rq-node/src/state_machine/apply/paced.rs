@@ -31,7 +31,7 @@ pub(super) async fn apply(worker: &Mutex<Option<Worker>>, jobs: Vec<Job>) -> Res
     for mut job in jobs {
         let is_interrupted = spend_time(worker, &mut job).await == Some(true);
         let mut worker = lock(worker);
-        let worker = worker.as_mut().filter(|worker| !worker.progress.is_stopping());
+        let worker = worker.as_mut().filter(|worker| !worker.health.is_stopping());
         let Some(worker) = worker else { return Ok(()) };
         if is_interrupted {
             worker.park(job, std::iter::empty(), Obstacle::Cancelled);
@@ -56,7 +56,7 @@ async fn spend_time(worker: &Mutex<Option<Worker>>, job: &mut Job) -> Option<boo
     let start = Instant::now();
     let duration = || {
         let worker = lock(worker);
-        let worker = worker.as_ref().filter(|worker| !worker.progress.is_stopping())?;
+        let worker = worker.as_ref().filter(|worker| !worker.health.is_stopping())?;
         Some(pace(worker)?.duration)
     };
     while start.elapsed() < duration()? {

@@ -78,7 +78,7 @@ impl Worker {
         loop {
             match repair_results.recv_timeout(POLL_INTERVAL) {
                 Ok(repaired) => return self.repair(repaired, FaultPolicy::Retry),
-                Err(RecvTimeoutError::Timeout) if !self.progress.is_stopping() => {}
+                Err(RecvTimeoutError::Timeout) if !self.health.is_stopping() => {}
                 Err(_) => return,
             }
         }
@@ -98,12 +98,12 @@ impl Worker {
                 self.incoming_loads.forget_before(index);
                 self.changes.replaced(index);
                 // A copy during an upgrade of SQLite replaces a database that was right.
-                if !self.progress.awaits_copy() {
+                if !self.health.awaits_copy() {
                     self.history.discard();
                 }
                 self.history.commit(index);
             }
-            Err(reason) => self.progress.set_stopped(reason.clone()),
+            Err(reason) => self.health.set_stopped(reason.clone()),
         }
         drop(done.send(replaced));
         self.resume(faults);

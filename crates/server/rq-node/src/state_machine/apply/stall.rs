@@ -6,7 +6,7 @@ use rq_sqlite::{LocalError, LocalKind};
 
 use crate::state_machine::{
     apply::durability,
-    progress::{Progress, Stall},
+    health::{Health, Stall},
 };
 
 /// The pause before an operation that failed with a local fault is retried.
@@ -14,14 +14,14 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Reports a stall in the node's status while a local fault blocks an operation.
 pub(super) struct StallGuard {
-    progress: Arc<Progress>,
+    health: Arc<Health>,
     index: u64,
     stalled: bool,
 }
 
 impl StallGuard {
-    pub(super) fn new(progress: &Arc<Progress>, index: u64) -> Self {
-        Self { progress: Arc::clone(progress), index, stalled: false }
+    pub(super) fn new(health: &Arc<Health>, index: u64) -> Self {
+        Self { health: Arc::clone(health), index, stalled: false }
     }
 
     /// Reports the fault, and waits until the operation may be retried.
@@ -46,8 +46,8 @@ impl StallGuard {
             Some(remedy) => format!("{fault}. {remedy}"),
             None => fault.to_string(),
         };
-        self.progress.set_apply_stalled(Some(Stall { index, reason, remedy, disk_full }));
-        if self.progress.is_stopping() {
+        self.health.set_apply_stalled(Some(Stall { index, reason, remedy, disk_full }));
+        if self.health.is_stopping() {
             return Err(format!("stopped while entry {index} waited: {fault}"));
         }
         thread::sleep(RETRY_DELAY);
@@ -57,7 +57,7 @@ impl StallGuard {
     /// The advice for a full disk, if the entry that waits can be cancelled.
     fn cancel_remedy(&self) -> Option<String> {
         let index = self.index;
-        let (entry, _) = self.progress.entry_running_for(Duration::ZERO)?;
+        let (entry, _) = self.health.progress.entry_running_for(Duration::ZERO)?;
         (entry.index == index && entry.cancel_refusal().is_none()).then(|| {
             format!(
                 "Free disk space on that node (rqctl runbook full-disk). If no node has applied \
@@ -69,7 +69,7 @@ impl StallGuard {
     /// Clears the reported fault after the operation has succeeded.
     pub(super) fn end(self) {
         if self.stalled {
-            self.progress.set_apply_stalled(None);
+            self.health.set_apply_stalled(None);
             tracing::info!(component = "store", "applying resumed at index {}", self.index);
         }
     }

@@ -22,6 +22,7 @@ use crate::{
     state_machine::{
         apply::{commits::Commits, durability::Durability, incoming_loads::IncomingLoads},
         cdc::Changes,
+        health::Health,
         history::History,
         parking::{Admission, Obstacle, Parking},
         progress::Progress,
@@ -34,6 +35,7 @@ pub(super) struct Worker {
     pub(super) writer: Option<Writer>,
     pub(super) replacer: Replacer,
     pub(super) progress: Arc<Progress>,
+    pub(super) health: Arc<Health>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) durability: Arc<Durability>,
@@ -53,7 +55,7 @@ pub(super) struct Worker {
     /// The encoded membership at the next entry, unless `is_decider` is `None`.
     pub(super) deciders: Arc<[u8]>,
     /// An error if an entry could not be applied: no later entry may be applied then.
-    health: Result<(), String>,
+    last_result: Result<(), String>,
     borrowers: mpsc::Receiver<Borrower>,
 }
 
@@ -92,7 +94,7 @@ impl Worker {
         let ApplierParts {
             writer,
             replacer,
-            progress,
+            health,
             clock,
             metrics,
             durability,
@@ -103,11 +105,12 @@ impl Worker {
             parking,
         } = core;
         let writer = Some(writer);
-        let (health, check_entries, skips_up_to) = (Ok(()), Arc::default(), None);
+        let (last_result, check_entries, skips_up_to) = (Ok(()), Arc::default(), None);
         Self {
             writer,
             replacer,
-            progress,
+            progress: Arc::clone(&health.progress),
+            health,
             clock,
             metrics,
             durability,
@@ -122,7 +125,7 @@ impl Worker {
             is_decider: None,
             deciders: Arc::default(),
             skips_up_to,
-            health,
+            last_result,
             borrowers,
         }
     }
@@ -147,13 +150,17 @@ impl Worker {
                     ApplyEvent::Applied(..) if is_single => last_outcome = Some(event),
                     event => send(event),
                 };
-                if self.health.is_ok() {
-                    self.health = self.apply(jobs, FaultPolicy::Retry, report);
+                if self.last_result.is_ok() {
+                    self.last_result = self.apply(jobs, FaultPolicy::Retry, report);
                 }
-                if let Err(reason) = &self.health {
-                    self.progress.set_stopped(reason.clone());
+                if let Err(reason) = &self.last_result {
+                    self.health.set_stopped(reason.clone());
                 }
-                return Some(Completion { reports, last_outcome, result: self.health.clone() });
+                return Some(Completion {
+                    reports,
+                    last_outcome,
+                    result: self.last_result.clone(),
+                });
             }
             Message::DeferredEntries(entries) => {
                 self.run_unless_failed(|worker| worker.apply_later(entries, FaultPolicy::Retry));
@@ -162,16 +169,16 @@ impl Worker {
             Message::Close => self.close(),
             Message::Lend => self.lend(),
             Message::Pause(pause_start, pause_end) => {
-                if self.health.is_ok() && pause_start.send(()).is_ok() {
+                if self.last_result.is_ok() && pause_start.send(()).is_ok() {
                     self.pause(&pause_end);
                 }
             }
             Message::Install(arrival, done) => {
-                let installed = self.health.clone();
+                let installed = self.last_result.clone();
                 let result =
                     installed.and_then(|()| self.install_received(&arrival, FaultPolicy::Retry));
                 if let Err(reason) = &result {
-                    self.progress.set_stopped(reason.clone());
+                    self.health.set_stopped(reason.clone());
                 }
                 drop(done.send(result));
             }
@@ -184,11 +191,11 @@ impl Worker {
         &mut self,
         apply: impl FnOnce(&mut Self) -> Result<(), String>,
     ) {
-        if let Err(reason) = self.health.clone().and_then(|()| apply(self)) {
-            if !self.progress.is_stopping() {
-                self.progress.set_stopped(reason.clone());
+        if let Err(reason) = self.last_result.clone().and_then(|()| apply(self)) {
+            if !self.health.is_stopping() {
+                self.health.set_stopped(reason.clone());
             }
-            self.health = Err(reason);
+            self.last_result = Err(reason);
         }
     }
 
@@ -249,7 +256,7 @@ impl Worker {
             }
         }
         if let Some(writer) = &self.writer {
-            self.progress.gauge.set_database_bytes(writer.database_bytes());
+            self.health.gauge.set_database_bytes(writer.database_bytes());
         }
         self.progress.set_applied(job.id, now_ms);
         if let Some(respond) = job.respond {
@@ -278,7 +285,7 @@ impl Worker {
         entries: &dyn DeferredEntries,
         faults: FaultPolicy,
     ) -> Result<bool, String> {
-        if self.progress.is_stopping() {
+        if self.health.is_stopping() {
             return Err("stopped while entries waited to be applied".to_owned());
         }
         let jobs = entries.next()?;
@@ -338,7 +345,7 @@ impl Worker {
         let Content::Command(command) = &job.content else { return Ok(false) };
         let Some(until_ms) = command.forgets_until_ms() else { return Ok(false) };
         let writer = self.writer.as_ref().ok_or("the database is not open")?;
-        let mut stall = StallGuard::new(&self.progress, job.id.index);
+        let mut stall = StallGuard::new(&self.health, job.id.index);
         while let Err(fault) = writer.forget_history(until_ms) {
             if faults == FaultPolicy::Report {
                 return Err(fault.to_string());
@@ -402,7 +409,7 @@ impl Worker {
         let interrupt = self.begin_applying(job);
         let writer = self.writer.as_mut().ok_or("the database is not open")?;
         writer.set_interrupt(interrupt);
-        let mut stall = StallGuard::new(&self.progress, id.index);
+        let mut stall = StallGuard::new(&self.health, id.index);
         // The members may have erased the records of the entries from before this node joined.
         let is_recorded = self.is_decider != Some(false) || command.is_none();
         writer.set_history(if is_recorded {
@@ -412,10 +419,10 @@ impl Worker {
             None
         });
         let (mut recovery, stores) =
-            (SpaceRecovery::default(), (&*self.history, &*self.durability, &*self.progress.gauge));
+            (SpaceRecovery::default(), (&*self.history, &*self.durability, &*self.health.gauge));
         loop {
             self.parking.begin_attempt(id.index);
-            writer.set_capacity(self.progress.gauge.capacity_with_wal());
+            writer.set_capacity(self.health.gauge.capacity_with_wal());
             #[cfg(not(test))]
             let apply = || writer.apply(entry, wanted);
             #[cfg(test)]

@@ -34,7 +34,7 @@ use crate::{
     Error, Limits,
     base::space::policy::Claim,
     base::{command::checksum::RunningChecksum, environment::Environment, identity::Paths},
-    state_machine::{engine::Engine, progress::Progress, space::DiskSpace},
+    state_machine::{engine::Engine, health::Health, space::DiskSpace},
 };
 
 /// The memory limit for reads, divided by this number, is how much of a copy may stay in the page cache. Linux starts
@@ -164,7 +164,7 @@ impl DatabaseCopier {
     pub(crate) async fn make_in_background(
         &self,
         form: CopyForm,
-        progress: &Progress,
+        health: &Health,
     ) -> Result<DatabaseCopy, CopyError> {
         for _ in 0..SWAP_ATTEMPTS {
             let copier = self.clone();
@@ -173,7 +173,7 @@ impl DatabaseCopier {
                 Err(CopyError::Export(ExportError::Read(PageReadError::Interrupted))) => {}
                 copy_result => return copy_result,
             }
-            if progress.is_stopping() {
+            if health.is_stopping() {
                 return Err(Error::ShuttingDown.into());
             }
             tokio::time::sleep(SWAP_PAUSE).await;

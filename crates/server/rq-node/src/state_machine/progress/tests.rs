@@ -1,6 +1,7 @@
 //! Tests of the progress of a node.
 
 use super::*;
+use crate::{Impairment, base::space::DiskGauge, state_machine::health::Health};
 
 fn entry(index: u64) -> EntryId {
     EntryId { term: 1, index }
@@ -8,7 +9,8 @@ fn entry(index: u64) -> EntryId {
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_entry_is_reported_until_it_is_applied() {
-    let progress = Progress::new(Some(entry(10)), DiskGauge::unlimited());
+    let progress = Arc::new(Progress::new(Some(entry(10))));
+    let health = Health::new(Arc::clone(&progress), DiskGauge::unlimited());
     progress.begin_applying(CurrentEntry {
         index: 11,
         command: None,
@@ -18,19 +20,19 @@ async fn a_slow_entry_is_reported_until_it_is_applied() {
         since: Instant::now(),
     });
     tokio::time::advance(Duration::from_secs(4)).await;
-    assert_eq!(progress.impairments(), []);
+    assert_eq!(health.impairments(), []);
     tokio::time::advance(Duration::from_secs(1)).await;
     assert_eq!(
-        progress.impairments(),
+        health.impairments(),
         [Impairment::SlowEntry { index: 11, seconds: 5, statement: None, client: None }]
     );
     progress.set_applied(entry(11), 0);
-    assert_eq!(progress.impairments(), []);
+    assert_eq!(health.impairments(), []);
 }
 
 #[tokio::test(start_paused = true)]
 async fn staleness_is_the_age_of_the_oldest_unapplied_commit() {
-    let progress = Progress::new(Some(entry(10)), DiskGauge::unlimited());
+    let progress = Progress::new(Some(entry(10)));
     let limit = Duration::from_secs(1);
     let pass = |milliseconds| tokio::time::advance(Duration::from_millis(milliseconds));
     assert!(!progress.lags_by_more_than(limit));
@@ -57,7 +59,7 @@ async fn staleness_is_the_age_of_the_oldest_unapplied_commit() {
 /// A node that always follows closely is never considered stale, however long it runs.
 #[tokio::test(start_paused = true)]
 async fn a_constant_small_lag_does_not_accumulate() {
-    let progress = Progress::new(Some(entry(1)), DiskGauge::unlimited());
+    let progress = Progress::new(Some(entry(1)));
     for index in 2..3000 {
         progress.record_leader_contact(Some(index), Some(index));
         assert!(!progress.lags_by_more_than(Duration::from_millis(100)));
@@ -70,7 +72,7 @@ async fn a_constant_small_lag_does_not_accumulate() {
 /// Entries of a leader that was deposed are replaced by those of the next.
 #[tokio::test(start_paused = true)]
 async fn uncommitted_entries_do_not_count_as_missing() {
-    let progress = Progress::new(Some(entry(10)), DiskGauge::unlimited());
+    let progress = Progress::new(Some(entry(10)));
     progress.record_leader_contact(Some(20), Some(10));
     progress.record_lag(5000);
     assert!(progress.lags_by_more_than(Duration::from_secs(1)));

@@ -16,7 +16,7 @@ impl StateLayer {
     /// The largest users of the data `directory`'s disk, largest first; empty unless the node is below its limit.
     pub(crate) fn disk_users(&self, directory: &Path) -> Vec<DiskUser> {
         let disk = self.space.gauge.last();
-        let waits_for_space = matches!(self.progress.check_writable(), Err(Error::DiskFull { .. }));
+        let waits_for_space = matches!(self.health.check_writable(), Err(Error::DiskFull { .. }));
         if !disk.is_below_limit() && !waits_for_space {
             return Vec::new();
         }

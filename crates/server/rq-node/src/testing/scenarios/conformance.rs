@@ -35,6 +35,7 @@ use crate::{
     },
     state_machine::{
         apply::{Applier, ApplierParts, durability::Durability},
+        health::Health,
         progress::Progress,
     },
     testing::simulator::node::{TEST_TIMEOUT, no_changes, no_incoming_loads, options, simulated},
@@ -213,19 +214,18 @@ impl StoreBuilder<TypeConfig, Orderly, Orderly, Guard> for Builder {
         let log_options = LogOptions { execution: self.execution, ..options(directory.path()).log };
         let files = Arc::new(RealFiles) as Arc<dyn Files>;
         let (log, _) = Log::open(files, &raft, log_options).unwrap();
-        let progress = Arc::new(Progress::new(
-            opened.state.applied,
-            crate::base::space::DiskGauge::unlimited(),
-        ));
+        let progress = Arc::new(Progress::new(opened.state.applied));
+        let gauge = crate::base::space::DiskGauge::unlimited();
+        let health = Arc::new(Health::new(Arc::clone(&progress), gauge));
         let durability =
-            Arc::new(Durability::new(checkpointer, Arc::clone(&progress), self.execution));
+            Arc::new(Durability::new(checkpointer, Arc::clone(&health), self.execution));
         let core = ApplierParts {
             history: crate::testing::simulator::node::no_history(),
             parking: crate::testing::simulator::node::parking(&raft, &writer),
             commits: Arc::default(),
             writer,
             replacer,
-            progress: Arc::clone(&progress),
+            health: Arc::clone(&health),
             clock: simulated(1).clock,
             metrics: Arc::new(Metrics::default()),
             durability: Arc::clone(&durability),
@@ -235,13 +235,13 @@ impl StoreBuilder<TypeConfig, Orderly, Orderly, Guard> for Builder {
         let applier = Arc::new(Applier::start(core, self.execution).unwrap());
         let store = LogStore::new(
             log.clone(),
-            Arc::clone(&progress),
+            Arc::clone(&health),
             Arc::clone(&durability),
             Arc::default(),
         );
         let machine = StateMachine::new(
             Arc::clone(&applier),
-            Arc::clone(&progress),
+            Arc::clone(&health),
             durability,
             store.clone(),
             membership::stored(None).unwrap(),

@@ -291,7 +291,7 @@ impl Story {
 
     /// Whether the node can continue.
     fn alive(&self, node: &Node) -> Result<(), Interrupted> {
-        let stopped = node.inner().state.progress.stopped();
+        let stopped = node.inner().state.health.stopped();
         if self.disks.world.has_stopped() {
             return Err(Interrupted);
         }

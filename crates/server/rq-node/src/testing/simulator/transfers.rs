@@ -34,6 +34,7 @@ use crate::{
     },
     state_machine::{
         apply::{Applier, ApplierParts, durability::Durability},
+        health::Health,
         progress::Progress,
     },
     testing::simulator::{
@@ -118,9 +119,10 @@ impl Party {
         };
         let Database { writer, checkpointer, replacer, opened, .. } =
             Database::open(&options, WriterOptions::default())?;
-        let progress = Arc::new(Progress::new(opened.state.applied, DiskGauge::unlimited()));
+        let progress = Arc::new(Progress::new(opened.state.applied));
+        let health = Arc::new(Health::new(Arc::clone(&progress), DiskGauge::unlimited()));
         let wal = checkpointer.wal_size();
-        let durability = Durability::new(checkpointer, Arc::clone(&progress), execution);
+        let durability = Durability::new(checkpointer, Arc::clone(&health), execution);
         let durability = Arc::new(durability);
         let core = ApplierParts {
             history: crate::testing::simulator::node::no_history(),
@@ -128,7 +130,7 @@ impl Party {
             commits: Arc::default(),
             writer,
             replacer,
-            progress: Arc::clone(&progress),
+            health: Arc::clone(&health),
             clock: Arc::new(Seeded::new(1, 0)),
             metrics: Arc::new(Metrics::default()),
             durability: Arc::clone(&durability),

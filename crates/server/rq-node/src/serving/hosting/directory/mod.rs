@@ -296,7 +296,7 @@ impl Directories {
         let Mounts { writes, state, .. } = &*self.mounts;
         match writes.admit() {
             // Takeovers and deletions must work below the minimum of free space. `space.rs` bounds the growth.
-            Err(Error::DiskFull { .. }) if !state.progress.is_unwritable() => {}
+            Err(Error::DiskFull { .. }) if !state.health.is_unwritable() => {}
             admitted => admitted?,
         }
         let request = EntryRequest { mode: Mode::Execute, transaction: true, statements };

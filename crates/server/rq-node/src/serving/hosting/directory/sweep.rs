@@ -37,7 +37,7 @@ pub(crate) async fn maintain(directories: Weak<Directories>) {
     loop {
         tokio::time::sleep_until(next).await;
         next = Instant::now() + INTERVAL;
-        let Some(this) = directories.upgrade().filter(|it| !it.mounts.state.progress.is_stopping())
+        let Some(this) = directories.upgrade().filter(|it| !it.mounts.state.health.is_stopping())
         else {
             return;
         };

@@ -78,8 +78,8 @@ impl Mounts {
 
     /// Checks that this node can serve the mount. An error sends the mount to another node.
     pub(in crate::serving) fn admit(&self, origin: &Origin) -> Result<Option<Outcome>, Error> {
-        self.state.progress.check_open()?;
-        self.state.progress.admit_read()?;
+        self.state.health.check_open()?;
+        self.state.health.admit_read()?;
         if let Err(error) = self.base.options.check_own_database() {
             return Ok(Some(rejected(error.to_string())));
         }
@@ -89,8 +89,8 @@ impl Mounts {
                 format!("the node belongs to cluster {cluster}, not to {}", origin.cluster);
             return Ok(Some(Outcome::rejected(RejectionKind::OtherCluster, message)));
         }
-        let progress = &self.state.progress;
-        if progress.is_outvoted() || progress.awaits_copy() || progress.apply_fault().is_some() {
+        let health = &self.state.health;
+        if health.is_outvoted() || health.awaits_copy() || health.apply_fault().is_some() {
             return Err(Error::NotReady);
         }
         if self.replication.consensus.rules() >= RULES_5 {

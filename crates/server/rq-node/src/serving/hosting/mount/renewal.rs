@@ -190,7 +190,7 @@ fn is_within_limits(renewal: &Renewal) -> bool {
 
 /// Proposes each change of the registry while this node is the leader. No other task does.
 pub(crate) async fn maintain_registry(mounts: Weak<Mounts>) {
-    while let Some(mounts) = mounts.upgrade().filter(|it| !it.state.progress.is_stopping()) {
+    while let Some(mounts) = mounts.upgrade().filter(|it| !it.state.health.is_stopping()) {
         let term = mounts.replication.consensus.term();
         let leads = mounts.replication.consensus.leads();
         // A leader of 0.3.0 would drop the lineage.

@@ -154,7 +154,7 @@ async fn leadership_moves_to_the_member_with_free_space_and_stays_there() {
     // Fill the second node first, so that it reports its state when the leader asks.
     tight.fill(1, true);
     let second = tight.node(1);
-    until("it has looked", || second.inner().state.progress.disk() != Default::default()).await;
+    until("it has looked", || second.inner().state.health.disk() != Default::default()).await;
     tight.fill(0, true);
     until("the third leads", || tight.node(2).is_leader()).await;
     let term = tight.node(2).status().raft.term;
@@ -213,7 +213,7 @@ async fn a_leader_is_elected_although_all_disks_are_full() {
     };
     for number in 0..3 {
         let node = tight.node(number);
-        until("applying stalls", || node.inner().state.progress.is_unwritable()).await;
+        until("applying stalls", || node.inner().state.health.is_unwritable()).await;
     }
     tokio::time::sleep(Duration::from_millis(500)).await;
     tight.stop(leader).await;
@@ -241,7 +241,7 @@ async fn tier2_a_follower_that_cannot_apply_keeps_storing_and_voting() {
     for n in 2..ENTRIES {
         insert_in_the_end(&leading, n).await;
     }
-    until("applying stalls", || filled.inner().state.progress.is_unwritable()).await;
+    until("applying stalls", || filled.inner().state.health.is_unwritable()).await;
     assert!(filled.inner().state.progress.applied().index <= applied.index + 1);
     // Only this node can form a majority with the leader now.
     tight.stop(other).await;
@@ -287,7 +287,7 @@ async fn tier2_a_member_whose_log_is_full_votes() {
     let (leading, second, full) = (tight.node(0), tight.node(1), tight.node(2));
     tight.world(2).fill_log(true);
     let mut rows = 1;
-    while !full.inner().state.progress.is_unwritable() {
+    while !full.inner().state.health.is_unwritable() {
         rows += 1;
         assert!(rows < 50_000, "its log takes everything");
         insert_in_the_end(&leading, rows).await;

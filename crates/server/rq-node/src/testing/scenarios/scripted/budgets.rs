@@ -71,7 +71,7 @@ impl Story {
                 _ => Verdict::Done,
             },
             Err(error @ Error::DiskFull { .. }) => Verdict::Refused(error.to_string()),
-            Err(error) => panic!("{sql}: {error}; {:?}", node.inner().state.progress.stopped()),
+            Err(error) => panic!("{sql}: {error}; {:?}", node.inner().state.health.stopped()),
         }
     }
 

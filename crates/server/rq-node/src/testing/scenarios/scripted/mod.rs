@@ -354,6 +354,6 @@ fn the_disk_gauge_knows_the_size_of_a_received_snapshot() {
 
         let receiver = story.life(follower).node.inner();
         assert_eq!(receiver.base.metrics.restores.get(), 1);
-        assert!(receiver.state.progress.gauge.database_bytes() > 500_000);
+        assert!(receiver.state.health.gauge.database_bytes() > 500_000);
     });
 }

@@ -115,7 +115,7 @@ impl Story {
             let life = machine.running().ok_or_else(|| format!("{} is down", machine.name))?;
             let state = &life.node.inner().state;
             let is_stuck =
-                state.engine.parking.parked().is_some() && (still || !state.progress.awaits_copy());
+                state.engine.parking.parked().is_some() && (still || !state.health.awaits_copy());
             if !life.node.is_ready() || is_stuck {
                 return Err(format!("{} is not ready", machine.name));
             }

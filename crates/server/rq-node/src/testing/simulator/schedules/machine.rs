@@ -174,7 +174,7 @@ impl Machine {
         self.disks.stop();
         drop(tokio::time::timeout(TEST_TIMEOUT, node.shutdown()).await);
         forming.abort();
-        if node.inner().state.progress.stopped().is_some_and(|it| it.contains("failed to store")) {
+        if node.inner().state.health.stopped().is_some_and(|it| it.contains("failed to store")) {
             // A sync that the kill interrupts counts as failed, and loses data as a power cut does.
             rq_sync::lock(&self.disks.world.effects).cut_power();
         }
@@ -223,7 +223,7 @@ impl Machine {
         if self.disks.world.has_stopped() {
             return Some("its disks stopped".to_owned());
         }
-        let reason = life.node.inner().state.progress.stopped()?;
+        let reason = life.node.inner().state.health.stopped()?;
         let world = &self.disks.world;
         let ran_out_of_space =
             world.had_volume.load(Ordering::Relaxed) && reason.contains("disk is full");
