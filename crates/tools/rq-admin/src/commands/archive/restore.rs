@@ -28,7 +28,7 @@ use crate::{
         integrity::{check_integrity, scratch},
         leftovers::ScratchDirectory,
     },
-    commands::restore::{file, hint::diff_hint},
+    commands::restore::file,
     store_timeout,
 };
 
@@ -151,8 +151,8 @@ impl ChosenPoint {
         format!("{point}, {age} old: a database of {size} from {}", amount(files))
     }
 
-    /// `restore plan`.
-    pub(crate) async fn plan(&self, context: &Context) -> Result<(), Failure> {
+    /// The part of `restore plan` that describes the point and its download.
+    pub(crate) async fn plan(&self) -> Result<Report, Failure> {
         let plan = self.plan.clone();
         let seconds =
             with(&self.catalog, move |catalog| catalog.estimate(&plan)).await?.as_secs() + 1;
@@ -160,20 +160,15 @@ impl ChosenPoint {
             (&self.plan, self.catalog.archive.to_string());
         let text = format!(
             "{}\nThe download takes about {seconds} s, plus time to write and check the file. To restore this \
-             point, use --at tx{}\n{}\n",
+             point, use --at tx{}\n",
             self.describe_download(),
-            point.txid,
-            diff_hint(context, &self.arguments(), &[])
+            point.txid
         );
         let data = json!({
             "kind": "archive", "url": url, "point": point, "files": files, "bytes": self.plan.bytes(), "seconds": seconds,
             "gap_until": gap_until,
         });
-        context.print(&Report {
-            data,
-            names: files.iter().map(|file| file.name.clone()).collect(),
-            text,
-        })
+        Ok(Report { data, names: files.iter().map(|file| file.name.clone()).collect(), text })
     }
 
     /// The point's name, time, age and size, for a confirmation prompt.

@@ -1,6 +1,6 @@
 //! `restore plan`: shows what a restore would change.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 use rq_api::{
     params::Params,
@@ -17,6 +17,7 @@ use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},
     results::{self, first_column_texts, first_rows},
+    terminal::warn,
 };
 use serde_json::{Value, json};
 
@@ -35,7 +36,7 @@ use crate::{
     },
     cli::RestoreFrom,
     cluster::{Cluster, ClusterRequests as _},
-    commands::archive::tree_restore,
+    commands::archive::{restore::ChosenPoint, tree_restore},
     counted,
 };
 
@@ -56,7 +57,7 @@ pub async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> 
         return super::tables::plan(context, from).await;
     }
     match RestoreSource::choose_for(context, from).await? {
-        RestoreSource::Point(point) => point.plan(context).await,
+        RestoreSource::Point(point) => plan_point(context, from, &point).await,
         RestoreSource::Backup(backup) => plan_backup(context, backup.file().await?).await,
     }
 }
@@ -78,74 +79,161 @@ async fn examine_for(
     Ok(examined)
 }
 
+/// Describes a restore point, and compares it with the cluster. An archive can be examined without a cluster.
+async fn plan_point(
+    context: &Context,
+    from: &RestoreFrom,
+    point: &ChosenPoint,
+) -> Result<(), Failure> {
+    let mut report = point.plan().await?;
+    if from.to.is_none() {
+        let comparing = async {
+            let target = Target::find(context).await?;
+            report.text += &target.line();
+            let (_scratch, database) = point.fetch(context).await?;
+            target.compare(context, &point.name(), &database, &Coverage::Database).await
+        };
+        match Box::pin(comparing).await {
+            Ok(comparison) => append(&mut report, &comparison),
+            Err(failure) if failure.exit.is_signal() => return Err(failure),
+            Err(failure) => {
+                warn(&format!("the tables were not compared with a cluster: {}", failure.message));
+            }
+        }
+    }
+    report.text += &format!("\n{}\n", diff_hint(context, &point.arguments(), &[]));
+    context.print(&report)
+}
+
 /// Compares a whole backup with the cluster.
 async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure> {
-    let client = context.client()?;
-    let cluster = Cluster::list(&client).await?;
-    let Some(leader) = cluster.leader() else {
-        return Err(Failure::new(Exit::NotReady, "the cluster has no leader; see rqctl status"));
-    };
-    let examined = examine_for(context, &client, &copy).await?;
-    let unreadable = |error| Failure::new(Exit::Invalid, format!("{}: {error}", copy.path));
-    let in_copy = count_rows(&examined.database).map_err(unreadable)?;
-    let defined = list_definitions(&examined.database).map_err(unreadable)?;
-    let client = context.without_default_timeout(&client);
+    let target = Target::find(context).await?;
+    let examined = examine_for(context, &target.client, &copy).await?;
+    let comparison =
+        target.compare(context, &copy.path, &examined.database, &examined.coverage).await?;
 
-    let in_cluster = count_in_cluster(&client).await?;
-    let there = definitions_of_cluster(&client).await?;
-    let mut differing = ObjectChange::in_text(&there, &defined);
-    differing.sort_by_key(|change| (change.object().kind.as_str(), &change.object().name));
-    let mut tables = BTreeMap::<String, RowCounts>::new();
-    for (name, rows) in in_copy {
-        tables.entry(name).or_default().0 = Some(rows);
-    }
-    for (name, rows) in &in_cluster {
-        tables.entry(name.clone()).or_default().1 = Some(*rows);
-    }
-    let what = match examined.kind {
-        Kind::Sqlite => "SQLite file",
-        Kind::Sql => "SQL dump",
+    let (what, kind) = match examined.kind {
+        Kind::Sqlite => ("SQLite file", "sqlite"),
+        Kind::Sql => ("SQL dump", "sql"),
     };
-    let identity = ClusterIdentity::query(context, &client).await;
-    let confirm = identity.name(&leader.node.id);
-    let effect = effect(&examined.coverage, cluster.members.len(), in_cluster.len(), confirm);
     let time = catalog::whole_seconds(copy.time());
     let size = friendly_bytes(copy.bytes);
     let age = catalog::age(copy.time(), catalog::now());
-    let mut text = format!(
-        "{}: a {what} from {time}, {age} old, {size}, valid\nTarget: {}\n{effect}\n",
-        copy.path,
-        identity.described()
-    );
-    append_changes(&mut text, &tables, &differing);
-    if !in_cluster.is_empty() {
-        text += &format!("\n{}\n", diff_hint(context, std::slice::from_ref(&copy.path), &[]));
+    let mut report = Report {
+        data: json!({ "source": copy.data(), "kind": kind }),
+        names: comparison.report.names.clone(),
+        text: format!(
+            "{}: a {what} from {time}, {age} old, {size}, valid\n{}",
+            copy.path,
+            target.line()
+        ),
+    };
+    append(&mut report, &comparison);
+    if comparison.cluster_has_tables {
+        report.text +=
+            &format!("\n{}\n", diff_hint(context, std::slice::from_ref(&copy.path), &[]));
     }
-    let definition = |change: &ObjectChange<'_>| {
-        let SchemaObject { kind, name, .. } = change.object();
-        let [cluster, copy] =
-            [change.before, change.after].map(|side| side.map(|object| &object.sql));
-        json!({ "type": kind.as_str(), "name": name, "in_copy": copy, "in_cluster": cluster })
-    };
-    let data = |(name, (copy, cluster)): (&String, &RowCounts)| {
-        json!({ "name": name, "in_copy": copy.is_some(), "rows_in_copy": copy.flatten(),
-            "in_cluster": cluster.is_some(), "rows_in_cluster": cluster.flatten() })
-    };
-    context.print(&Report {
-        data: json!({
-            "source": copy.data(),
-            "kind": if examined.kind == Kind::Sqlite { "sqlite" } else { "sql" },
-            "confirm": leader.node.id,
-            "host": identity.host,
-            "profile": identity.profile,
-            "cluster_id": identity.id,
+    context.print(&report)
+}
+
+/// Adds the text and the keys of a comparison to the description of its source.
+fn append(report: &mut Report, comparison: &TableComparison) {
+    report.text += &comparison.report.text;
+    for (key, value) in comparison.report.data.as_object().into_iter().flatten() {
+        report.data[key] = value.clone();
+    }
+}
+
+/// The cluster whose database a restore would replace.
+struct Target {
+    client: Client,
+    identity: ClusterIdentity,
+    /// The leader's node ID.
+    leader: String,
+    members: usize,
+}
+
+/// The effect of a restore on the tables of a cluster.
+struct TableComparison {
+    report: Report,
+    cluster_has_tables: bool,
+}
+
+impl Target {
+    async fn find(context: &Context) -> Result<Self, Failure> {
+        let client = context.client()?;
+        let cluster = Cluster::list(&client).await?;
+        let Some(leader) = cluster.leader() else {
+            return Err(Failure::new(
+                Exit::NotReady,
+                "the cluster has no leader; see rqctl status",
+            ));
+        };
+        let identity = ClusterIdentity::query(context, &client).await;
+        Ok(Self {
+            client,
+            identity,
+            leader: leader.node.id.clone(),
+            members: cluster.members.len(),
+        })
+    }
+
+    /// The line of the plan that names the cluster.
+    fn line(&self) -> String {
+        format!("Target: {}\n", self.identity.described())
+    }
+
+    /// Compares the cluster with a SQLite file, which errors call `name`.
+    async fn compare(
+        &self,
+        context: &Context,
+        name: &str,
+        database: &Path,
+        coverage: &Coverage,
+    ) -> Result<TableComparison, Failure> {
+        let unreadable = |error| Failure::new(Exit::Invalid, format!("{name}: {error}"));
+        let in_copy = count_rows(database).map_err(unreadable)?;
+        let defined = list_definitions(database).map_err(unreadable)?;
+        let client = context.without_default_timeout(&self.client);
+
+        let in_cluster = count_in_cluster(&client).await?;
+        let there = definitions_of_cluster(&client).await?;
+        let mut differing = ObjectChange::in_text(&there, &defined);
+        differing.sort_by_key(|change| (change.object().kind.as_str(), &change.object().name));
+        let mut tables = BTreeMap::<String, RowCounts>::new();
+        for (name, rows) in in_copy {
+            tables.entry(name).or_default().0 = Some(rows);
+        }
+        for (name, rows) in &in_cluster {
+            tables.entry(name.clone()).or_default().1 = Some(*rows);
+        }
+
+        let effect =
+            effect(coverage, self.members, in_cluster.len(), self.identity.name(&self.leader));
+        let mut text = format!("{effect}\n");
+        append_changes(&mut text, &tables, &differing);
+        let definition = |change: &ObjectChange<'_>| {
+            let SchemaObject { kind, name, .. } = change.object();
+            let [cluster, copy] =
+                [change.before, change.after].map(|side| side.map(|object| &object.sql));
+            json!({ "type": kind.as_str(), "name": name, "in_copy": copy, "in_cluster": cluster })
+        };
+        let table = |(name, (copy, cluster)): (&String, &RowCounts)| {
+            json!({ "name": name, "in_copy": copy.is_some(), "rows_in_copy": copy.flatten(),
+                "in_cluster": cluster.is_some(), "rows_in_cluster": cluster.flatten() })
+        };
+        let data = json!({
+            "confirm": self.leader,
+            "host": self.identity.host,
+            "profile": self.identity.profile,
+            "cluster_id": self.identity.id,
             "effect": effect,
-            "tables": tables.iter().map(data).collect::<Vec<Value>>(),
+            "tables": tables.iter().map(table).collect::<Vec<Value>>(),
             "differing": differing.iter().map(definition).collect::<Vec<Value>>(),
-        }),
-        names: tables.keys().cloned().collect(),
-        text,
-    })
+        });
+        let report = Report { data, names: tables.into_keys().collect(), text };
+        Ok(TableComparison { report, cluster_has_tables: !in_cluster.is_empty() })
+    }
 }
 
 /// Appends the tables of row counts and of changed definitions.
