@@ -90,7 +90,7 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     {
         return Err(failure);
     }
-    context.print(&report(&cluster, &verdict))?;
+    context.print(&context.with_profile_reminder(report(&cluster, &verdict)))?;
     match verdict.problems.into_iter().next() {
         Some(worst) if cluster.leader().is_none() => Err(Failure::new(Exit::NotReady, worst.what)),
         _ => Ok(()),

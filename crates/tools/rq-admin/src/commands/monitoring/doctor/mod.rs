@@ -62,7 +62,7 @@ pub async fn run(context: &Context, args: &Doctor) -> Result<(), Failure> {
         }
     };
     let fails = findings.iter().any(|finding| finding.severity >= args.fail_on);
-    let mut report = report(&findings);
+    let mut report = context.with_profile_reminder(report(&findings));
     if fails {
         context.print(&report)?;
         let summary = if report.names.is_empty() { "there are notes" } else { &summary };
