@@ -31,6 +31,7 @@ cp -a %{tree}/. %{buildroot}
 %config(noreplace) %verify(not group) /etc/rq/rqd.toml
 /usr/bin/*
 /usr/lib/systemd/system/*.service
+/usr/lib/systemd/system/rq-nodes.target
 /usr/share/bash-completion/completions/*
 /usr/share/doc/rq
 /usr/share/fish/vendor_completions.d/*

@@ -14,8 +14,9 @@ use super::{PROGRAMS, VERSION, read, tool, write};
 use crate::{cli::Processor, failure::Failure};
 
 /// The source, destination and mode of the units and the configuration files.
-const FILES: [(&str, &str, u32); 6] = [
+const FILES: [(&str, &str, u32); 7] = [
     ("bins/rqd/package/rqd.service", "usr/lib/systemd/system/rqd.service", 0o644),
+    ("bins/rqd/package/rq-nodes.target", "usr/lib/systemd/system/rq-nodes.target", 0o644),
     ("bins/rqd/package/rq-watch@.service", "usr/lib/systemd/system/rq-watch@.service", 0o644),
     ("bins/rqd/package/rq-mount@.service", "usr/lib/systemd/system/rq-mount@.service", 0o644),
     ("bins/rqd/package/rq-app@.service", "usr/lib/systemd/system/rq-app@.service", 0o644),

@@ -144,7 +144,7 @@ impl UnitSettings<'_> {
 Description=%i in a directory replicated by rq
 Documentation=man:rq-apps(7)
 Wants=network-online.target
-After=network-online.target rqd.service rqd@apps.service docker.service
+After=network-online.target rqd.service rqd@apps.service rq-nodes.target docker.service
 StartLimitIntervalSec=0
 
 [Service]
