@@ -1453,7 +1453,7 @@ module completions {
     --archive: directory      # Bucket URL or shared directory of the continuous archive, for point-in-time recovery
     --encrypt                 # Create a key pair, and encrypt the archive and the nightly backups with it
     --data-dir: directory     # Data directory on the hosts; a relative path is relative to rqd.toml [default: /var/lib/rq, or data if all hosts are loopback addresses]
-    --instance                # Run the nodes as the service rqd@NAME, beside those of another cluster on the same hosts; give them other ports
+    --instance                # Run the nodes as the service rqd@NAME, beside those of another cluster on the same hosts. Hosts without a port get the next one that no profile uses there: 4011, 4021 and so on. Each instance needs `MemoryMax=`, and a volume or a project quota of its own; see rqctl manual databases
     --apps                    # Set up a cluster for rqctl app: root on each host gets a profile with which to run and restore applications
     --add                     # Add the hosts to the directory of an earlier init, with the settings of its first host
     --kubernetes              # Write Kubernetes manifests for three nodes, instead of directories for hosts
@@ -6090,7 +6090,7 @@ module completions {
   ]
 
   def "nu-complete rqctl manual words" [] {
-    [ "install" "tutorial" "connecting" "transactions" "consistency" "sql" "shell" "schema" "large-tables" "rows" "production" "configuration" "proxies" "security" "backups" "archive" "encryption" "monitoring" "operation" "console" "nodes" "troubleshooting" "recovery" "history" "diff" "mount" "apps" "compose" "hosting" "watch" "kubernetes" "discovery" "changes" "multi-region" "local-reads" "differences" "http-api" "hrana" "rqctl" "limits" "stores" "architecture" "performance" "changelog" ]
+    [ "install" "tutorial" "connecting" "transactions" "consistency" "sql" "shell" "schema" "large-tables" "rows" "production" "configuration" "proxies" "security" "backups" "archive" "encryption" "monitoring" "operation" "console" "nodes" "databases" "troubleshooting" "recovery" "history" "diff" "mount" "apps" "compose" "hosting" "watch" "kubernetes" "discovery" "changes" "multi-region" "local-reads" "differences" "http-api" "hrana" "rqctl" "limits" "stores" "architecture" "performance" "changelog" ]
   }
 
   def "nu-complete rqctl manual tls" [] {

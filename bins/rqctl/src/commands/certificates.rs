@@ -132,8 +132,13 @@ pub(super) fn renew(
         data.push(json!({ "certificate": shown, "names": names, "expires": certificate.expires }));
     }
     let files = if new_key { "file and its key" } else { "file" };
+    let clients = if changed.iter().any(|path| path.ends_with(CA_CERTIFICATE)) {
+        "The trusted CAs have changed. Give clients and proxies the new ca.pem, and restart or reload them: most read it only once.\n"
+    } else {
+        ""
+    };
     let text = format!(
-        "{}\nCopy each {files} to its node, which needs no restart. Then check: rqctl tls show{}\n",
+        "{}\n{clients}Copy each {files} to its node, which needs no restart. Then check: rqctl tls show{}\n",
         table(&["RENEWED", "FOR", "EXPIRES"], rows),
         distribution::commands(&changed)
     );

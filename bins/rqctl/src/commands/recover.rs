@@ -1,8 +1,11 @@
 //! `recover`: inspects the surviving data directories after a permanent loss of quorum, and recovers from one of them.
 
 use std::{
+    env,
     fmt::Write as _,
-    path::{Path, PathBuf},
+    os::unix::process::CommandExt as _,
+    path::{self, Path, PathBuf},
+    process::Command,
 };
 
 use rq_admin::{
@@ -26,12 +29,17 @@ use super::void;
 use crate::{
     cli::Recover,
     data_directory::{DataDirectory, DirectoryState, ListedMember, reader},
+    setup::{environment_file, files},
 };
+
+/// The first of the steps after `recover run`.
+const STOP_APPLICATIONS: &str = "1. Stop the applications. Their writes could reuse the IDs of rows that only the archive or a backup has";
 
 /// `recover`.
 pub(super) async fn run(context: &Context, command: &Recover) -> Result<(), Failure> {
     match command {
         Recover::Inspect { directories, backups, reader: named } => {
+            adopt_service_environment(directories);
             let reader = reader(named.rqd.as_deref());
             let looks = directories.iter().map(|path| DataDirectory::read_from(path, &reader));
             let directories = looks.collect::<Result<Vec<_>, _>>()?;
@@ -45,6 +53,7 @@ pub(super) async fn run(context: &Context, command: &Recover) -> Result<(), Fail
             inspect(context, &directories, compared_backup.as_deref())
         }
         Recover::Run { data_dir, raft_addr, copy_to, no_copy, backups, reader: named } => {
+            adopt_service_environment(std::slice::from_ref(data_dir));
             let directory = DataDirectory::read_from(data_dir, &reader(named.rqd.as_deref()))?;
             let copy = match copy_to {
                 _ if *no_copy => None,
@@ -62,6 +71,28 @@ pub(super) async fn run(context: &Context, command: &Recover) -> Result<(), Fail
             void::void(context, &directory, *entry)
         }
     }
+}
+
+/// Executes this program again with the environment file of the service that owns one of the directories, because
+/// the keys of the archive's bucket are there. Variables that are already set keep their values.
+fn adopt_service_environment(directories: &[PathBuf]) {
+    let file = directories.iter().find_map(|directory| {
+        Some(Service::installed_for(&path::absolute(directory).ok()?)?.environment_file())
+    });
+    // Without the keys, the comparison with the archive fails, and says so.
+    let Some(text) = file.and_then(|file| files::read(Path::new(&file)).ok()) else { return };
+    let mut missing = environment_file::parse(&text);
+    missing.retain(|name, _| env::var_os(name).is_none());
+    if missing.is_empty() {
+        return;
+    }
+
+    // Changing the environment of a process that has threads is unsound.
+    let error = match env::current_exe() {
+        Ok(program) => Command::new(program).args(env::args_os().skip(1)).envs(missing).exec(),
+        Err(error) => error,
+    };
+    warn(&format!("the environment file of the service was not applied: {error}"));
 }
 
 /// The commands that recover the writes that a data directory lacks.
@@ -149,7 +180,9 @@ fn inspect(
     }
     if let Ok(best) = &best {
         let path = best.path.display().to_string();
-        let command = command_line(&["rqctl", "recover", "run", "--data-dir", &path]);
+        let sudo = if env::var_os("SUDO_USER").is_some() { "sudo " } else { "" };
+        let command =
+            sudo.to_owned() + &command_line(&["rqctl", "recover", "run", "--data-dir", &path]);
         let first = if pending.is_empty() { "" } else { "remove that file, " };
         let advice = match majority(best, directories) {
             Some((found, voters)) => format!(
@@ -340,11 +373,13 @@ fn recover(
     }
     let file = json!([{ "id": own.id, "address": own.raft_addr, "non_voter": false }]);
     let file = directory.write_startup_file("peers.json", &file)?;
-    let next = if is_in_image() {
+    let mut next = vec![STOP_APPLICATIONS.to_owned()];
+    next.extend(if is_in_image() {
         container_steps(&own, restore_advice)
     } else {
         next_steps(&directory.path, &own, &others, restore_advice)
-    };
+    });
+    next.push("Finally, start the applications again".to_owned());
     let copied = copy
         .map(|copy| format!("The original directory was copied to {}.\n", copy.display()))
         .unwrap_or_default();
@@ -398,16 +433,16 @@ fn next_steps(
         command_line(&[&words[..], &["OTHER-FLAGS"], more].concat())
     };
     let host = if own.api_url.starts_with("https://") { own.api_url.clone() } else { http(own) };
-    let absolute = std::path::absolute(directory).unwrap_or_default();
+    let absolute = path::absolute(directory).unwrap_or_default();
     let service = Service::installed_for(&absolute);
     let mut steps = service.as_ref().map_or_else(|| vec![
         format!(
-            "1. Start node {}. OTHER-FLAGS are its usual flags (-auth, TLS, -fk, backups), without -join and \
+            "2. Start node {}. OTHER-FLAGS are its usual flags (-auth, TLS, -fk, backups), without -join and \
              -bootstrap-expect:",
             own.id
         ),
         format!("   {}", start(own, &[&directory.display().to_string()])),
-        "2. Check that it is the leader:".to_owned(),
+        "3. Check that it is the leader. Add your usual profile or credentials:".to_owned(),
         format!("   {}", command_line(&["rqctl", "--host", &host, "status"])),
     ], |service| service_start_steps(service, own));
     steps.push("   If you use exclusive mounts, start them before any restore, and follow status: a cache may be newest".to_owned());
@@ -424,11 +459,11 @@ fn next_steps(
         "   If you use -auto-restore, move the old cluster's backup NAME.of-CLUSTER away after the next automatic backup".to_owned(),
     ]);
     if let Some(service) = service.filter(|_| !others.is_empty()) {
-        steps.extend(service_join_steps(&service, own));
+        steps.extend(service_join_steps(&service, &absolute, own));
         return steps;
     }
     if !others.is_empty() {
-        steps.push("3. Move the old directories of the other nodes aside, and join them, each with an EMPTY data directory (and with -join-as if you use -auth):".to_owned());
+        steps.push("4. Move the old directories of the other nodes aside, and join them, each with an EMPTY data directory (and with -join-as if you use -auth):".to_owned());
     }
     for other in others {
         let role = if other.is_voter { &[][..] } else { &["-raft-non-voter"] };
@@ -451,9 +486,9 @@ fn container_hint() -> &'static str {
 /// The next steps under Compose or Kubernetes, where all nodes share their flags.
 fn container_steps(own: &ListedMember, advice: RestoreAdvice) -> Vec<String> {
     let mut steps = vec![
-        format!("1. Give every node except {} an EMPTY volume", own.id),
-        "2. Start all nodes with their usual flags, if those include -bootstrap-expect".to_owned(),
-        "3. Follow rqctl status, and resume backups: rqctl runbook lost-quorum-containers"
+        format!("2. Give every node except {} an EMPTY volume", own.id),
+        "3. Start all nodes with their usual flags, if those include -bootstrap-expect".to_owned(),
+        "4. Follow rqctl status, and resume backups: rqctl runbook lost-quorum-containers"
             .to_owned(),
     ];
     let restores = advice.backup.into_iter().chain(advice.archive);
@@ -463,28 +498,36 @@ fn container_steps(own: &ListedMember, advice: RestoreAdvice) -> Vec<String> {
 
 /// The steps that start a recovered node of the packaged service.
 fn service_start_steps(service: &Service<'_>, own: &ListedMember) -> Vec<String> {
-    vec![
+    let mut steps = vec![
         format!(
-            "1. Start node {}. If {}/rqd.toml has the key join but not bootstrap-expect, comment that line out until the other nodes have joined:",
+            "2. Start node {}. If {}/rqd.toml has the key join but not bootstrap-expect, comment that line out until the other nodes have joined:",
             own.id,
             service.config_directory()
         ),
         format!("   sudo systemctl start {}", service.unit()),
-        "2. Check that it is the leader:".to_owned(),
-        "   sudo rqctl status".to_owned(),
-    ]
+        "3. Check that it is the leader. Run this step on your workstation, with the cluster's profile and the \
+         bucket's keys:"
+            .to_owned(),
+    ];
+    // `init` gives an instance and its profile the same name.
+    steps.extend(service.instance.map(|name| format!("   export RQ_PROFILE={name}")));
+    steps.push("   rqctl status".to_owned());
+    steps
 }
 
 /// The step that lets the other nodes of the packaged service join.
-fn service_join_steps(service: &Service<'_>, own: &ListedMember) -> [String; 2] {
-    let (unit, data) = (service.unit(), service.data_directory());
+fn service_join_steps(service: &Service<'_>, directory: &Path, own: &ListedMember) -> [String; 2] {
+    let unit = service.unit();
+    let data = command_line(&[directory.to_string_lossy().trim_end_matches('/')]);
+    // The directory itself stays, because it may be a mount point or have a project quota.
     [
         format!(
-            "3. On each other machine, check that the key join lists {}. Then move the old data aside, and start the node:",
+            "4. On each other machine, check that the key join lists {}. Then move the old data aside, and start the node:",
             own.raft_addr
         ),
         format!(
-            "   sudo systemctl stop {unit} && sudo mv -T {data} {data}.before-$(date +%s) && sudo systemctl start {unit}"
+            "   sudo systemctl stop {unit} && sudo mkdir -p {data} && sudo find {data}/ -mindepth 1 -maxdepth 1 \
+             -exec mv -t \"$(sudo mktemp -d {data}.old.XXXX)\" {{}} + && sudo systemctl start {unit}"
         ),
     ]
 }

@@ -16,7 +16,7 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 44] = documents! { "man":
+pub const PAGES: [(&str, &str); 45] = documents! { "man":
     "install"
     "tutorial"
     "connecting"
@@ -38,6 +38,7 @@ pub const PAGES: [(&str, &str); 44] = documents! { "man":
     "operation"
     "console"
     "nodes"
+    "databases"
     "troubleshooting"
     "recovery"
     "history"

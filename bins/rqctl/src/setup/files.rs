@@ -29,6 +29,11 @@ pub(crate) fn read(path: &Path) -> Result<String, Failure> {
         .map_err(|error| Failure::new(Exit::Invalid, format!("{}: {error}", path.display())))
 }
 
+/// The settings in the `rqd.toml` of a directory, if that file is readable and valid.
+pub(crate) fn read_config(directory: &Path) -> Option<toml::Table> {
+    toml::from_str(&read(&directory.join(CONFIG)).ok()?).ok()
+}
+
 /// The entries of a directory, sorted; none if it cannot be listed.
 pub(crate) fn entries(directory: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
@@ -42,6 +47,16 @@ pub(crate) fn entries(directory: &Path) -> Vec<PathBuf> {
 /// The subdirectories that hold the files of a node.
 pub(crate) fn host_directories(directory: &Path) -> Vec<PathBuf> {
     entries(directory).into_iter().filter(|path| path.join(CONFIG).is_file()).collect()
+}
+
+/// The host directories of the cluster that has this CA file.
+pub(crate) fn host_directories_of(authority: &Path) -> Vec<PathBuf> {
+    // On a node, the subdirectories beside the CA file belong to other instances.
+    let directory = parent(authority);
+    if directory.join(CONFIG).exists() {
+        return vec![directory.to_owned()];
+    }
+    host_directories(directory)
 }
 
 /// Copies a file or a directory with its permissions, and creates the directories above `to`.

@@ -12,16 +12,42 @@ pub struct NewHost {
     pub(crate) id: String,
     /// The host name or IP address, without brackets.
     pub(crate) name: String,
-    /// The HTTP port. The Raft port is the next one.
-    port: u16,
+    /// The HTTP port, if one was chosen. The Raft port is the next one.
+    port: Option<u16>,
 }
 
 impl NewHost {
+    /// The node at an HTTP address of the form `HOST:PORT`.
+    pub(crate) fn at(address: &str) -> Option<Self> {
+        format!("node={address}").parse().ok()
+    }
+
+    /// The HTTP port.
+    pub(crate) fn port(&self) -> u16 {
+        self.port.unwrap_or(HTTP_PORT)
+    }
+
+    /// Whether a port was chosen.
+    pub(crate) fn has_port(&self) -> bool {
+        self.port.is_some()
+    }
+
+    /// The same node, with this HTTP port unless it has one.
+    pub(crate) fn or_port(&self, port: u16) -> Self {
+        Self { port: self.port.or(Some(port)), ..self.clone() }
+    }
+
+    /// Whether both nodes have the same host name. Names are not resolved.
+    pub(crate) fn shares_machine(&self, other: &Self) -> bool {
+        let is_localhost = |host: &Self| ["localhost", "127.0.0.1", "::1"].contains(&&*host.name);
+        self.name == other.name || (is_localhost(self) && is_localhost(other))
+    }
+
     /// The HTTP and Raft addresses that others connect to.
     pub(crate) fn advertised(&self) -> [String; 2] {
         let name = &self.name;
         let host = if name.contains(':') { format!("[{name}]") } else { name.clone() };
-        [self.port, self.port + 1].map(|port| format!("{host}:{port}"))
+        [self.port(), self.port() + 1].map(|port| format!("{host}:{port}"))
     }
 
     /// The HTTP and Raft addresses to listen on: all interfaces, unless the host is a loopback address. On the host
@@ -30,7 +56,7 @@ impl NewHost {
         if self.is_loopback() {
             return self.advertised();
         }
-        [self.port, self.port + 1].map(|port| format!(":{port}"))
+        [self.port(), self.port() + 1].map(|port| format!(":{port}"))
     }
 
     /// Whether only this machine can reach the host.
@@ -53,9 +79,9 @@ impl FromStr for NewHost {
         let (name, port) = match address.rsplit_once(':') {
             Some((name, port)) if address.parse::<IpAddr>().is_err() && !address.ends_with(']') => {
                 let port = port.parse().ok().filter(|port| (1..u16::MAX).contains(port));
-                (name, port.ok_or("the port must be a number from 1 to 65534")?)
+                (name, Some(port.ok_or("the port must be a number from 1 to 65534")?))
             }
-            _ => (address, HTTP_PORT),
+            _ => (address, None),
         };
         let name = certificate_name(name.trim_start_matches('[').trim_end_matches(']'))?;
         if name.starts_with('*') || name.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified()) {

@@ -17,7 +17,10 @@ mod backups;
 /// Throughput and latency benchmarks.
 mod bench;
 mod completion;
+mod databases;
 mod edges;
+#[cfg(target_os = "linux")]
+mod hosts;
 mod json;
 mod keyring;
 mod members;

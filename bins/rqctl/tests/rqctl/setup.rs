@@ -7,7 +7,7 @@ use rq_security::{AccessDecision, CertificateDetails, Credentials, Pem, Permissi
 use super::*;
 
 #[track_caller]
-fn succeed(home: &TempDir, line: &str) -> Outcome {
+pub(super) fn succeed(home: &TempDir, line: &str) -> Outcome {
     let ended = run(home, &line.split(' ').collect::<Vec<_>>());
     assert_eq!(ended.code, Some(0), "{line}: {ended:?}");
     ended
@@ -15,7 +15,7 @@ fn succeed(home: &TempDir, line: &str) -> Outcome {
 
 /// Checks that each command fails with its code and message, and changes no file.
 #[track_caller]
-fn assert_refused(home: &TempDir, cases: &[(&str, i32, &str)]) {
+pub(super) fn assert_refused(home: &TempDir, cases: &[(&str, i32, &str)]) {
     let before = contents(home.path());
     for (line, code, message) in cases {
         let ended = run(home, &line.split(' ').collect::<Vec<_>>());
@@ -26,7 +26,7 @@ fn assert_refused(home: &TempDir, cases: &[(&str, i32, &str)]) {
 }
 
 /// Every file and directory below `directory`, with its content.
-fn contents(directory: &Path) -> BTreeMap<String, Vec<u8>> {
+pub(super) fn contents(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut found = BTreeMap::new();
     for path in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
         if path.is_dir() {
@@ -37,7 +37,7 @@ fn contents(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     found
 }
 
-fn read(home: &TempDir, name: &str) -> String {
+pub(super) fn read(home: &TempDir, name: &str) -> String {
     fs::read_to_string(home.path().join(name)).unwrap()
 }
 

@@ -34,17 +34,17 @@ pub(super) const KEY_FILES: [&str; 2] = ["backup.key", "backup.pub"];
 const IDENTITY: [&str; 5] = ["node-id", "http-addr", "raft-addr", "http-adv-addr", "raft-adv-addr"];
 
 /// The configuration of a host that an earlier `init` wrote, perhaps edited since.
-pub(super) struct ExistingHost {
+pub(crate) struct ExistingHost {
     /// The advertised HTTP and Raft addresses.
-    pub(super) advertised: [String; 2],
+    pub(crate) advertised: [String; 2],
     /// The settings other than its identity and how it joins.
     shared: Table,
-    pub(super) directory: PathBuf,
+    pub(crate) directory: PathBuf,
 }
 
 impl ExistingHost {
     /// Reads the configuration in a host directory.
-    pub(super) fn read(directory: &Path) -> Result<Self, Failure> {
+    pub(crate) fn read(directory: &Path) -> Result<Self, Failure> {
         let path = directory.join(files::CONFIG);
         let invalid = |reason: &str| {
             Failure::new(Exit::Invalid, format!("{}: {}", path.display(), reason.trim_end()))
@@ -68,8 +68,13 @@ impl ExistingHost {
     }
 
     /// The service that runs the node.
-    pub(super) fn service(&self) -> Service<'_> {
-        Service::of(self.shared.get("data-dir").and_then(Value::as_str).unwrap_or_default())
+    pub(crate) fn service(&self) -> Service<'_> {
+        Service::of(self.data_directory())
+    }
+
+    /// The data directory, which may be relative to the configuration file.
+    pub(crate) fn data_directory(&self) -> &str {
+        self.shared.get("data-dir").and_then(Value::as_str).unwrap_or_default()
     }
 
     /// The directories to which the node writes, but the packaged service may not.
@@ -129,6 +134,13 @@ impl ExistingHost {
             self.shared
         )
     }
+}
+
+/// The location of the archive in the configuration of a host directory.
+pub(crate) fn archive_of(directory: &Path) -> Option<String> {
+    let settings = files::read_config(directory)?;
+    let archive = settings.get("archive")?;
+    archive.get("url").unwrap_or(archive).as_str().map(str::to_owned)
 }
 
 /// The configuration of one of the hosts that form a new cluster.

@@ -23,7 +23,7 @@ const ACCOUNTS: [(&str, &[&str]); 7] = [
 ];
 
 /// The file name of the cluster secret.
-const SECRET: &str = "cluster.secret";
+pub(super) const SECRET: &str = "cluster.secret";
 
 /// The secret files of which every host gets a copy.
 const SHARED: [&str; 3] = [USERS, SECRET, "node.password"];

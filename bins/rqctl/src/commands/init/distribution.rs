@@ -2,13 +2,18 @@
 
 use std::{
     collections::BTreeMap,
+    fs::File,
     path::{Path, PathBuf},
 };
 
 use rq_admin::command_line;
+use rq_blob::codec::Digest;
 
-use super::{config::ExistingHost, kubernetes};
+use super::{config::ExistingHost, credentials::SECRET, kubernetes};
 use crate::setup::{files, host::NewHost};
+
+/// How many digits of the secret's SHA-256 identify a cluster.
+const FINGERPRINT_DIGITS: usize = 8;
 
 /// One indented line for each remote host that has some of these files, each after a line break.
 pub(crate) fn commands(changed: &[PathBuf]) -> String {
@@ -26,17 +31,29 @@ fn command(directory: &Path, paths: &[&Path]) -> Option<String> {
     let existing = ExistingHost::read(directory).ok()?;
     let [address, _] = &existing.advertised;
     // A local node runs from its host directory.
-    let host =
-        format!("node={address}").parse::<NewHost>().ok().filter(|host| !host.is_loopback())?;
+    let host = NewHost::at(address).filter(|host| !host.is_loopback())?;
     let names: Vec<_> = paths.iter().filter_map(|path| path.file_name()?.to_str()).collect();
     let names = command_line(&names);
     let target = format!("{}:", address.rsplit_once(':')?.0);
     let sources = paths.iter().filter_map(|path| path.to_str());
     let copy: Vec<_> = ["scp", "-p"].into_iter().chain(sources).chain([target.as_str()]).collect();
-    let install = format!("{} && rm {names}", existing.service().install_command(&names));
+    let check = ownership_check(&existing, &names).unwrap_or_default();
+    let install = format!("{check}{} && rm {names}", existing.service().install_command(&names));
     Some(format!(
         "\n   {} && {}",
         command_line(&copy),
         command_line(&["ssh", "-t", &host.name, &install])
+    ))
+}
+
+/// The start of a shell command, which removes the copied files `names` and exits unless the service on the host has
+/// this cluster's secret.
+fn ownership_check(host: &ExistingHost, names: &str) -> Option<String> {
+    let digest = Digest::of(File::open(host.directory.join(SECRET)).ok()?).ok()?;
+    let fingerprint = &digest.sha256[..FINGERPRINT_DIGITS];
+    let secret = format!("{}/{SECRET}", host.service().config_directory());
+    Some(format!(
+        "sudo sha256sum {secret} | grep -q ^{fingerprint} || \
+         {{ rm {names}; echo \"not installed: {secret} belongs to another cluster, or its copy on your workstation is outdated\" >&2; exit 1; }}; "
     ))
 }

@@ -19,6 +19,8 @@ pub(super) const PROFILE: &str = "profile";
 const PASSWORD: &str = "app-host.password";
 /// The drop-in that lets the service write outside its usual data directory.
 const DROP_IN: &str = "writable-paths.conf";
+/// The script that refuses to install a host directory over another cluster.
+const CHECK: &str = "check-host.sh";
 
 /// Writes root's profile into a host directory. `root` has the passwords.
 pub(super) fn write_profile(
@@ -36,8 +38,14 @@ pub(super) fn write_profile(
     files::copy(&root.join(PASSWORD), &directory.join(PASSWORD))
 }
 
+/// Writes the files that [`command`] needs into a host directory.
+pub(super) fn write_files(directory: &Path) -> Result<(), Failure> {
+    files::create(&directory.join(CHECK), include_str!("check-host.sh"), files::PUBLIC)?;
+    write_drop_in(directory)
+}
+
 /// Writes the drop-in into a host directory, if its configuration needs one.
-pub(super) fn write_drop_in(directory: &Path) -> Result<(), Failure> {
+fn write_drop_in(directory: &Path) -> Result<(), Failure> {
     let paths = ExistingHost::read(directory)?.writable_paths();
     if paths.is_empty() {
         return Ok(());
@@ -64,8 +72,14 @@ pub(super) fn write_drop_in(directory: &Path) -> Result<(), Failure> {
 /// The shell command that installs a host directory from its copy `rq-init`, and starts the node.
 pub(super) fn command(directory: &Path) -> Result<String, Failure> {
     let host = ExistingHost::read(directory)?;
-    let (service, mut steps) = (host.service(), Vec::new());
+    let service = host.service();
     let unit = service.unit();
+    let config = service.config_directory();
+    let data = Path::new(&config).join(host.data_directory()).display().to_string();
+    let mut steps = vec![
+        format!("sudo sh rq-init/{CHECK} {}", command_line(&[&unit, &config, &data])),
+        format!("rm rq-init/{CHECK}"),
+    ];
     if directory.join(PROFILE).exists() {
         steps.extend([
             format!(
@@ -87,8 +101,9 @@ pub(super) fn command(directory: &Path) -> Result<String, Failure> {
     // `systemctl enable` also reloads the unit files.
     steps.extend([
         service.install_command("rq-init/*"),
-        "rm -r rq-init".to_owned(),
         format!("sudo systemctl enable --now {unit}"),
     ]);
-    Ok(steps.join(" && "))
+
+    // The copy has secrets, and the next `scp` would copy into it.
+    Ok(format!("trap \"rm -rf rq-init\" EXIT; {}", steps.join(" && ")))
 }

@@ -3,11 +3,12 @@
 //! Everything is written into a hidden directory and then renamed, so a failure leaves no partial cluster or host.
 
 mod backups;
-mod config;
+pub(super) mod config;
 mod credentials;
 pub(super) mod distribution;
 mod installation;
 mod kubernetes;
+mod neighbors;
 pub(super) mod service;
 
 use std::{
@@ -23,7 +24,7 @@ use rq_terminal::{
     profile::Profiles,
     report::Report,
     settings::Settings,
-    terminal,
+    terminal::{self, Danger},
 };
 use serde_json::json;
 use tempfile::TempDir;
@@ -31,6 +32,7 @@ use tempfile::TempDir;
 use self::{
     config::{ExistingHost, KEY_FILES},
     credentials::{write_credentials, write_host},
+    neighbors::Neighbors,
     service::Service,
 };
 use crate::{
@@ -57,6 +59,9 @@ pub(super) fn run(context: &Context, args: &Init) -> Result<(), Failure> {
 
 /// Writes a new cluster.
 fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> {
+    let neighbors = Neighbors::load(None)?;
+    let port = if args.instance { neighbors.free_port(&args.nodes) } else { None };
+    let args = &with_default_port(args, port);
     let Init { nodes, name, .. } = args;
     check_distinct(nodes, Vec::new())?;
     files::refuse_existing(directory, "use --add for more hosts, or another --name or --dir")?;
@@ -64,12 +69,11 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
     let is_local = nodes.iter().all(NewHost::is_loopback);
     let archive =
         args.archive.as_deref().map(|text| archive_location(text, is_local)).transpose()?;
-    let (shown, count) = (directory.display(), counted(nodes.len(), "node"));
-    if !context.agree(
-        &format!("This creates {shown} for {count}, and profile {name}"),
-        None,
-        &[],
-    )? {
+
+    neighbors.warn_about_hosts(nodes, !args.instance && !is_local);
+    let count = counted(nodes.len(), "node");
+    let plan = format!("This creates {} for {count}, and profile {name}", directory.display());
+    if !agree_to_create(context, &plan, &neighbors, archive.as_deref())? {
         return Ok(());
     }
     let whole = absolute(directory)?;
@@ -82,11 +86,34 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
     }
     if args.instance && nodes.iter().any(|host| host.advertised()[0].ends_with(":4001")) {
         terminal::warn(
-            "the service rqd uses the ports 4001 and 4002 too; beside it, name the hosts as HOST:4011",
+            "the service rqd uses the ports 4001 and 4002 too; beside it, name the hosts without a port",
         );
     }
     let text = summary(args, directory, "a directory for each node", archive.as_deref());
     print(context, args, &new_service(args), directory, text, &[])
+}
+
+/// The same arguments, with `port` for the hosts that have none.
+fn with_default_port(args: &Init, port: Option<u16>) -> Init {
+    let mut args = args.clone();
+    if let Some(port) = port {
+        args.nodes = args.nodes.iter().map(|host| host.or_port(port)).collect();
+    }
+    args
+}
+
+/// Like [`Context::agree`]. Warns and asks if the archive is another cluster's.
+fn agree_to_create(
+    context: &Context,
+    plan: &str,
+    neighbors: &Neighbors,
+    archive: Option<&str>,
+) -> Result<bool, Failure> {
+    let Some(conflict) = archive.and_then(|location| neighbors.archive_conflict(location)) else {
+        return context.agree(plan, None, &[]);
+    };
+    terminal::warn(&conflict);
+    context.agree(&format!("{plan}, with that archive"), Some(&Danger::Moderate), &[])
 }
 
 /// Writes a new cluster for Kubernetes.
@@ -103,7 +130,7 @@ fn create_for_kubernetes(context: &Context, args: &Init, directory: &Path) -> Re
     refuse_existing_profiles(&profiles)?;
     let (shown, namespace) = (directory.display(), &deployment.namespace);
     let plan = format!("This creates {shown} for the namespace {namespace}, and profile {name}");
-    if !context.agree(&plan, None, &[])? {
+    if !agree_to_create(context, &plan, &Neighbors::load(None)?, archive)? {
         return Ok(());
     }
     publish(directory, profiles, |root| deployment.write(root))?;
@@ -158,9 +185,15 @@ fn summary(args: &Init, directory: &Path, contents: &str, archive: Option<&str>)
     );
     if let Some(archive) = archive {
         text.push_str(&format!(
-            "The nodes will archive to {}\n",
+            "The nodes will archive to {}\n\
+             If an archive already exists there, the new cluster restores it and takes it over.\n",
             rq_text::without_credentials(archive)
         ));
+    }
+    if args.instance {
+        text.push_str(
+            "Give each instance its own memory limit and disk space: rqctl manual databases\n",
+        );
     }
     if args.encrypt {
         text.push_str(&format!(
@@ -211,7 +244,7 @@ fn write_cluster(
             files::copy(&root.join(key), &path.join(key))?;
         }
         if !runs_in_place(args, &service) {
-            installation::write_drop_in(&path)?;
+            installation::write_files(&path)?;
         }
         if args.apps {
             let [(_, administrator), .., (name, host)] =
@@ -237,12 +270,18 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
         );
         return Err(Failure::new(Exit::NotFound, message));
     };
+
+    // On the new hosts too, port 4001 may belong to the service `rqd`.
+    let own_port = NewHost::at(&first.advertised[0]).map(|host| host.port());
+    let args = &with_default_port(args, first.service().instance.and(own_port));
     for host in &args.nodes {
         let advice = "to replace a lost node, copy that directory to the new machine";
         files::refuse_existing(&directory.join(&host.id), advice)?;
     }
     check_distinct(&args.nodes, existing.iter().flat_map(|it| it.advertised.clone()).collect())?;
-    let (authority, mut profiles) = (Authority::open(directory)?, Profiles::own()?);
+    let authority = Authority::open(directory)?;
+    let profiles = Profiles::own()?;
+    Neighbors::load(Some(&directory.join(CA_CERTIFICATE)))?.warn_about_hosts(&args.nodes, false);
     let (shown, count) = (directory.display(), counted(args.nodes.len(), "node"));
     if !context.agree(&format!("This adds {count} to {shown}"), None, &[])? {
         return Ok(());
@@ -254,7 +293,7 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
         write_host(&staged, host, &first.for_added(host, &members), &authority, directory)?;
         first.copy_named_files(&staged)?;
         if !runs_in_place(args, &first.service()) {
-            installation::write_drop_in(&staged)?;
+            installation::write_files(&staged)?;
         }
         let profile = first.directory.join(installation::PROFILE);
         if profile.exists() {
@@ -264,11 +303,26 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
             .and_then(|()| fs::rename(&staged, &path))
             .map_err(|error| files::failed("create", &path, &error))?;
     }
+
+    let mut args = args.clone();
+    let text = add_to_profiles(profiles, &mut args, directory)?;
+    let added = args.nodes.iter().map(|host| host.advertised()[1].clone());
+    let voters: Vec<_> = members.into_iter().chain(added).collect();
+    print(context, &args, &first.service(), directory, text, &voters)
+}
+
+/// Adds the hosts to the cluster's profiles, sets `args.name` to the main one, and returns the report of `--add`.
+fn add_to_profiles(
+    mut profiles: Profiles,
+    args: &mut Init,
+    directory: &Path,
+) -> Result<String, Failure> {
+    let shown = directory.display();
+    let count = counted(args.nodes.len(), "node");
     let mut text = format!("Added {count} to {shown}/.\n");
     let authority = fs::canonicalize(directory.join(CA_CERTIFICATE)).ok();
     let uses_authority =
         |it: &Settings| it.ca.as_ref().and_then(|ca| ca.canonicalize().ok()) == authority;
-    let mut args = args.clone();
     let mut extended = Vec::new();
     for (name, profile) in profiles.profiles.iter_mut().filter(|(_, it)| uses_authority(it)) {
         profile.hosts.extend(args.nodes.iter().map(url));
@@ -287,9 +341,7 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
         args.name.clone_from(name);
         profiles.save()?;
     }
-    let added = args.nodes.iter().map(|host| host.advertised()[1].clone());
-    let voters: Vec<_> = members.into_iter().chain(added).collect();
-    print(context, &args, &first.service(), directory, text, &voters)
+    Ok(text)
 }
 
 /// Checks that no two nodes share an ID or an address. `taken` are the addresses of existing nodes.
@@ -450,10 +502,14 @@ fn print(
         ));
     }
     if args.apps && !args.add {
-        text.push_str(
+        // Root may also have the profile of another cluster.
+        let profile =
+            service.instance.map(|name| format!(" --profile {name}-app-host")).unwrap_or_default();
+        text.push_str(&format!(
             "4. Stop an application, and move it onto the cluster. Repeat the second command on each server:\n   \
-             sudo rqctl app create NAME --from DIR\n   sudo rqctl app enable NAME DIR --address IP -- COMMAND\n",
-        );
+             sudo rqctl app create NAME --from DIR{profile}\n   \
+             sudo rqctl app enable NAME DIR --address IP{profile} -- COMMAND\n",
+        ));
     }
     let node = |host: &NewHost| json!({ "id": host.id, "url": url(host), "directory": directory.join(&host.id).display().to_string() });
     let nodes_data: Vec<_> = nodes.iter().map(node).collect();

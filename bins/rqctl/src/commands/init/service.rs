@@ -1,6 +1,8 @@
 //! The systemd service of the packages that runs a cluster's nodes: `rqd`, or an instance of `rqd@`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+use crate::setup::files;
 
 /// The parent of the data directories of instances.
 const INSTANCES: &str = "/var/lib/rq-instances/";
@@ -16,14 +18,19 @@ impl<'a> Service<'a> {
     pub(crate) fn of(data_directory: &'a str) -> Self {
         let is_plain =
             |name: &&str| name.chars().all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it));
-        Self { instance: data_directory.strip_prefix(INSTANCES).filter(is_plain) }
+        Self {
+            instance: data_directory.trim_end_matches('/').strip_prefix(INSTANCES).filter(is_plain),
+        }
     }
 
     /// The service that is configured on this machine for this data directory, if there is one.
     pub(crate) fn installed_for(data_directory: &'a Path) -> Option<Self> {
-        let service = Self::of(data_directory.to_str()?.trim_end_matches('/'));
-        let is_configured = Path::new(&service.config_directory()).join("rqd.toml").exists();
-        (is_configured && data_directory == Path::new(&service.data_directory())).then_some(service)
+        let service = Self::of(data_directory.to_str()?);
+        let config = PathBuf::from(service.config_directory());
+        let settings = files::read_config(&config).unwrap_or_default();
+        let configured = settings.get("data-dir").and_then(toml::Value::as_str);
+        let own = config.join(configured.unwrap_or(&service.data_directory()));
+        (config.join(files::CONFIG).exists() && data_directory == own).then_some(service)
     }
 
     pub(crate) fn unit(&self) -> String {

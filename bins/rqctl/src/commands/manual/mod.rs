@@ -1,18 +1,25 @@
 //! `manual` and `runbook`: list, show and search the built-in documentation.
 
+mod names;
+
 use std::fmt::Write as _;
 
 use rq_admin::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
-    report::Report,
+    report::{Format, Report},
+    terminal::warn,
 };
 use serde_json::json;
 
+use self::names::{ClusterNames, DEFAULT_NAMES};
 use crate::manual::{FORMER_PAGES, FORMER_RUNBOOKS, PAGES, RUNBOOKS, search::search, title};
 
 /// The number of search results in the output for people. The other formats have all results.
 const RESULTS_SHOWN: usize = 8;
+
+/// The runbook that does not apply to the packages' services.
+const CONTAINERS: &str = "lost-quorum-containers";
 
 /// Lists the pages, shows the page that `words` names, or searches for `words`.
 pub(super) fn manual(context: &Context, words: &[String]) -> Result<(), Failure> {
@@ -31,7 +38,25 @@ pub(super) fn manual(context: &Context, words: &[String]) -> Result<(), Failure>
 
 /// Shows a runbook, or lists them all.
 pub(super) fn runbook(context: &Context, name: Option<&str>) -> Result<(), Failure> {
-    context.print(&name.and_then(find_runbook).unwrap_or_else(|| list(&RUNBOOKS)))
+    let Some(mut report) = name.and_then(find_runbook) else {
+        return context.print(&list(&RUNBOOKS));
+    };
+
+    // An unusable profile must not withhold a runbook in an emergency.
+    let settings = context.settings().inspect_err(|failure| warn(&failure.message));
+    let names = settings.ok().and_then(|settings| ClusterNames::find(&settings));
+    let is_for_hosts =
+        RUNBOOKS.iter().any(|(name, _)| *name == report.names[0] && *name != CONTAINERS);
+    if is_for_hosts && let Some(text) = names.and_then(|names| names.adapt(&report.text)) {
+        report.data["text"] = json!(text);
+        report.text = text;
+    } else if report.text.contains(DEFAULT_NAMES) && context.global.output == Format::Table {
+        context.say(
+            "No instance was found beside the profile's CA file, so this runbook has the default names: the service \
+             rqd and its paths.\n",
+        );
+    }
+    context.print(&report)
 }
 
 fn find_runbook(wanted: &str) -> Option<Report> {

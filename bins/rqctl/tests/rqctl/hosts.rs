@@ -1,0 +1,131 @@
+//! The commands that install files on a host, which must never overwrite those of another cluster.
+
+use super::{
+    setup::{contents, read, succeed},
+    *,
+};
+
+/// The host `db1`, as a directory. Its `ssh` moves `/etc` and `/var` there.
+struct Host(TempDir);
+
+impl Host {
+    /// A host on which the package is installed.
+    fn new() -> Self {
+        let host = Self(home());
+        for directory in ["home", "etc/rq", "var/lib/rq"] {
+            fs::create_dir_all(host.0.path().join(directory)).unwrap();
+        }
+        host.write("etc/rq/rqd.toml", include_str!("../../../rqd/package/rqd.toml"));
+        host
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.0.path().join(name), text).unwrap();
+    }
+
+    /// Runs `rqctl` on a workstation, and returns the command that it prints for this host.
+    fn command(workstation: &TempDir, line: &str) -> String {
+        let outcome = succeed(workstation, line);
+        let printed = outcome.stdout + &outcome.stderr;
+        printed.lines().find(|line| line.contains("ssh -t db1")).unwrap().to_owned()
+    }
+
+    fn run(&self, workstation: &TempDir, command: &str) -> Outcome {
+        let tools = r#"
+            scp() { local to=${@: -1}; cp "${@:1:$#-1}" "$ROOT/home/${to#*:}"; }
+            ssh() (cd "$ROOT/home" && sh -c "sudo() { \"\$@\"; }; systemctl() { :; }
+                $(sed "s, /etc/, $ROOT/etc/,g; s, /var/, $ROOT/var/,g; s, -o rq -g rq,,g" <<< "$3")")
+        "#;
+        let mut shell = Command::new("bash");
+        shell.args(["-c", &format!("{tools}{command}")]).env("ROOT", self.0.path());
+        shell.current_dir(workstation).output().unwrap().into()
+    }
+
+    #[track_caller]
+    fn accepts(&self, workstation: &TempDir, command: &str) {
+        let outcome = self.run(workstation, command);
+        assert_eq!(outcome.code, Some(0), "{command}: {outcome:?}");
+        assert!(contents(&self.0.path().join("home")).is_empty());
+    }
+
+    /// Checks that a command fails with `reason` and leaves the host as it was. Returns the message.
+    #[track_caller]
+    fn refuses(&self, workstation: &TempDir, command: &str, reason: &str) -> String {
+        let before = contents(self.0.path());
+        let outcome = self.run(workstation, command);
+        assert!(
+            outcome.code == Some(1) && outcome.stderr.contains(reason),
+            "{command}: {outcome:?}"
+        );
+        assert!(contents(self.0.path()) == before, "{command} changed a file");
+        outcome.stderr
+    }
+}
+
+#[test]
+fn printed_commands_install_only_over_their_own_cluster() {
+    for flags in ["", " --instance", " --apps --archive /var/archive --encrypt"] {
+        let host = Host::new();
+        let [own, other] = [home(), home()];
+        let init = format!("init db1 --name shop{flags}");
+        let install = Host::command(&own, &init);
+        host.accepts(&own, &install);
+
+        let replace = Host::command(&other, &init);
+        let refusal = host.refuses(&other, &replace, "--instance");
+        for change in ["tls renew --dir shop", "user add ada --generate --file shop/users.json"] {
+            host.refuses(&other, &Host::command(&other, change), "another cluster");
+            host.accepts(&own, &Host::command(&own, change));
+        }
+        succeed(&own, "tls create-ca --dir new");
+        for name in ["ca.pem", "ca.key"] {
+            fs::write(own.path().join("shop").join(name), read(&own, &format!("new/{name}")))
+                .unwrap();
+        }
+        let renewal = succeed(&own, "tls renew --dir shop --new-key").stdout;
+        assert!(renewal.contains("restart or reload"), "{renewal}");
+        host.accepts(&own, renewal.lines().last().unwrap());
+        host.accepts(&own, &install);
+
+        // The first cluster is lost, and its operator follows the advice.
+        for file in refusal.lines().filter_map(|line| line.strip_prefix("   ")) {
+            fs::remove_file(file).unwrap();
+        }
+        host.accepts(&other, &replace);
+    }
+}
+
+#[test]
+fn a_cluster_that_init_has_not_written_is_protected_too() {
+    let workstation = home();
+    let install = Host::command(&workstation, "init db1");
+    for (name, text) in [
+        ("etc/rq/rqd.toml", "data-dir = \"/var/lib/rq\"\nfk = true\n"),
+        ("etc/rq/rqd.toml", "data-dir = \"/srv/rq\"\n"),
+        ("etc/rq/users.json", "[]"),
+        ("var/lib/rq/db.sqlite", ""),
+    ] {
+        let host = Host::new();
+        host.write(name, text);
+        host.refuses(&workstation, &install, name.trim_end_matches("db.sqlite"));
+
+        // The advice for a host that has kept this cluster's data.
+        host.write("etc/rq/cluster.secret", &read(&workstation, "prod/cluster.secret"));
+        host.accepts(&workstation, &install);
+    }
+}
+
+#[test]
+fn a_host_refuses_taken_ports_and_the_copy_of_an_earlier_attempt() {
+    let host = Host::new();
+    let [first, second] = [home(), home()];
+    let blog = Host::command(&first, "init db1 --name blog --instance");
+    let wiki = Host::command(&second, "init db1 --name wiki --instance");
+    host.run(&second, wiki.split_once(" && ").unwrap().0);
+    assert!(host.run(&first, &blog).stderr.contains("repeat the command"));
+    host.accepts(&first, &blog);
+    assert_eq!(read(&host.0, "etc/rq/blog/node.key"), read(&first, "blog/db1/node.key"));
+
+    host.refuses(&second, &wiki, "already has the address :4011");
+    host.accepts(&second, &Host::command(&second, "init db1 --name chat --instance"));
+}
