@@ -3,7 +3,10 @@
 //! The packages contain the debug builds that the other tests use. `RQ_TEST_PROGRAMS` names a directory with other
 //! binaries.
 
+mod application;
+mod databases;
 mod guide;
+mod site;
 
 use std::{
     env, fs,
@@ -21,7 +24,7 @@ use rq_tests::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::Suite;
+use crate::{Suite, clients::tool};
 
 /// The timeout of every wait. Only a hang reaches it.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -40,6 +43,14 @@ pub(crate) fn suites() -> Vec<Suite> {
             name: "packages::rpm",
             need: || need(&["rpmbuild", "systemctl", "lowdown"]),
             run: rpm,
+        },
+        Suite {
+            name: "packages::two_databases",
+            need: || {
+                tool(Command::new("haproxy").arg("-v"))?;
+                need(&["dpkg-deb", "systemctl", "lowdown", "minio"])
+            },
+            run: databases::run,
         },
         Suite { name: "packages::image", need: need_image, run: image },
         Suite { name: "packages::archive", need: || need(&["lowdown"]), run: archive },

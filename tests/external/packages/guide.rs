@@ -14,7 +14,7 @@ const FETCH: &str = "curl --silent --fail --max-time 2 --noproxy '*' http://192.
 
 /// Follows the guide with the Debian package in `place`, and then does the daily work on that cluster.
 pub(super) fn follow(place: &TempDir) {
-    let machines = boot_on_one_network(place);
+    let machines = boot_on_one_network(place, NAMES);
     let [web1, web2, small] = &machines;
     web1.run("mkdir /srv/files && echo hello > /srv/files/hello");
     let mut count = 0;
@@ -76,11 +76,13 @@ fn disable_after_handover(host: &SystemContainer) -> String {
     printed
 }
 
-fn boot_on_one_network(place: &TempDir) -> [SystemContainer; 3] {
-    let machines = NAMES.map(|_| SystemContainer::boot(place));
+/// Boots three machines with these host names, at 192.0.2.1 to 192.0.2.3.
+pub(super) fn boot_on_one_network(place: &TempDir, names: [&str; 3]) -> [SystemContainer; 3] {
+    let machines = names.map(|_| SystemContainer::boot(place));
+    let [first, second, third] = names;
     let switch = &machines[2];
     switch.run("ip link add switch up type bridge");
-    for ((machine, name), number) in machines.iter().zip(NAMES).zip(1..) {
+    for ((machine, name), number) in machines.iter().zip(names).zip(1..) {
         let cable = format!(
             "ip link add {name} up master switch type veth peer lan netns {}",
             machine.first().unwrap()
@@ -97,7 +99,7 @@ fn boot_on_one_network(place: &TempDir) -> [SystemContainer; 3] {
             machine,
             &format!(
                 r#"hostname {name}; ip address add 192.0.2.{number}/24 dev lan; ip link set lan up
-            printf '127.0.0.1 localhost\n192.0.2.1 web1\n192.0.2.2 web2\n192.0.2.3 small\n' > /etc/hosts
+            printf '127.0.0.1 localhost\n192.0.2.1 {first}\n192.0.2.2 {second}\n192.0.2.3 {third}\n' > /etc/hosts
             printf '#!/bin/sh\nexec "$@"\n' > /usr/bin/sudo; chmod 755 /usr/bin/sudo"#
             ),
         );
