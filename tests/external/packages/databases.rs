@@ -1,6 +1,8 @@
 //! Two databases on the same hosts, set up from the guides. The runbooks are followed for the instance, as `rqctl runbook`
 //! prints them, while an application writes to each database.
 
+use std::cell::RefCell;
+
 use rq_tests::manual;
 
 use super::{
@@ -245,7 +247,7 @@ impl Scene {
     /// Renews the certificates and changes the CA, which no client may notice.
     fn change_certificates(&self) {
         let failures = self.blog.failures();
-        let reload = std::cell::RefCell::new(String::new());
+        let reload = RefCell::new(String::new());
         self.follow("certificates", |_, command| {
             if command.contains("haproxy") {
                 reload.replace(command.to_owned());
@@ -279,8 +281,8 @@ impl Scene {
         self.check_first_cluster();
         self.prod.set_running(false);
         self.blog.set_running(false);
-        let reboot = from_page("sudo reboot").replace("reboot", "systemctl restart rqd rqd@blog");
-        reboot.lines().for_each(|command| drop(site.run(command)));
+        site.run(&from_page("sudo reboot").replace("reboot", "systemctl restart rqd rqd@blog"));
+        site.run(&from_page("node wait"));
         site.wait_for(&format!("test -z \"$({job})\""));
         self.prod.set_running(true);
 
