@@ -2,7 +2,13 @@
 //!
 //! A FIFO without a writer, or a lock that is never released, stands in for a hung network share.
 
-use std::{fs::File, net::TcpListener, time::Duration};
+use std::{
+    fs::File,
+    io::{self, BufRead as _, BufReader, Read as _, Write as _},
+    net::{TcpListener, TcpStream},
+    thread,
+    time::Duration,
+};
 
 use rq_tests::{Node, wait_until};
 use serde_json::json;
@@ -48,7 +54,7 @@ fn every_job_that_hangs_is_reported_until_it_continues() {
     let began = std::time::Instant::now();
     while count(1) < 4 {
         assert!(began.elapsed() < REPORT_TIMEOUT, "{}", node.get("/metrics").text());
-        std::thread::sleep(Duration::from_millis(500));
+        thread::sleep(Duration::from_millis(500));
     }
     let status = desk.expect("rqctl status", 0, "Available, with problems");
     for job in ["archiving", "test of the archive", "automatic backup", "delivery of changes"] {
@@ -94,4 +100,49 @@ fn the_timeout_ends_a_command_whose_object_store_does_not_respond() {
     let keys = "AWS_ACCESS_KEY_ID=key AWS_SECRET_ACCESS_KEY=secret";
     let command = format!("{keys} rqctl backup list '{url}' --timeout 1s");
     Desk::new().expect(&command, 124, "has made no progress for 1s");
+}
+
+/// Responds to one request as an empty bucket would, and to a large upload only after `delay`.
+fn respond_as_bucket(connection: TcpStream, delay: Duration) -> io::Result<()> {
+    let mut reader = BufReader::new(connection);
+    let mut head = String::new();
+    while reader.read_line(&mut head)? > 2 {}
+    let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+    let length = length.map_or(0, |length| length.parse().unwrap());
+    reader.read_exact(&mut vec![0; length])?;
+    if length > 10_000 {
+        thread::sleep(delay);
+    }
+
+    let (status, body) = match head.split(' ').next() {
+        Some("GET") if head.contains("list-type") => (200, "<ListBucketResult></ListBucketResult>"),
+        Some("GET" | "HEAD") => (404, ""),
+        _ => (200, ""),
+    };
+    let headers = format!("Connection: close\r\nETag: \"1\"\r\nContent-Length: {}", body.len());
+    write!(reader.get_mut(), "HTTP/1.1 {status} X\r\n{headers}\r\n\r\n{body}")
+}
+
+#[test]
+fn an_upload_may_take_as_long_as_its_size_needs_at_the_minimum_rate() {
+    for (bytes, delay, code, message) in [
+        (1_000_000, Duration::from_secs(6), 0, ""),
+        (20_000, REPORT_TIMEOUT, 124, "has made no progress for 3s"),
+    ] {
+        let node = Node::start();
+        node.execute(&json!([format!("CREATE TABLE t AS SELECT randomblob({bytes})")]).to_string());
+        let store = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url =
+            format!("s3://bucket/db?endpoint=http://{}&region=test", store.local_addr().unwrap());
+        thread::spawn(move || {
+            for connection in store.incoming().flatten() {
+                thread::spawn(move || respond_as_bucket(connection, delay));
+            }
+        });
+
+        let mut desk = Desk::new();
+        desk.connect(&node);
+        let keys = "AWS_ACCESS_KEY_ID=key AWS_SECRET_ACCESS_KEY=secret";
+        desk.expect(&format!("{keys} rqctl backup create '{url}' --timeout 3s"), code, message);
+    }
 }

@@ -4,6 +4,9 @@
 //! [`Step`] while work is due. Each operation on a store advances the step in whose scope it runs,
 //! whenever data moves. Whoever asks for the verdict only reads a time, and so never waits for the
 //! thread that hangs.
+//!
+//! The HTTP client does not report how much of a request has left. So a request counts as progress
+//! for as long as its size needs at [`UPLOAD_RATE_MIN`].
 
 use std::{
     sync::{Arc, LazyLock, Mutex, Weak},
@@ -15,6 +18,14 @@ use tokio::time::Instant;
 
 /// How long work that is due may go without progress.
 pub const STALL_LIMIT: Duration = Duration::from_secs(60);
+
+/// The slowest upload that is waited for, in bytes per second.
+const UPLOAD_RATE_MIN: u64 = 8 << 10;
+
+/// The longest time that a request of this size may take to leave.
+pub(crate) fn sending_time(bytes: usize) -> Duration {
+    Duration::from_secs(bytes as u64 / UPLOAD_RATE_MIN)
+}
 
 tokio::task_local! {
     static CURRENT_STEP: Step;
@@ -29,14 +40,21 @@ pub struct JobProgress(Arc<Mutex<JobState>>);
 
 #[derive(Debug, Default)]
 struct JobState {
-    steps: Vec<Weak<Mutex<Instant>>>,
+    steps: Vec<Weak<Mutex<StepState>>>,
     /// A step that never advances, held from a failed attempt until a successful one.
     failure: Option<Step>,
 }
 
-/// Work that is due until the last clone is dropped. Holds the time of its last progress.
+/// Work that is due until the last clone is dropped.
 #[derive(Clone, Debug)]
-pub struct Step(Arc<Mutex<Instant>>);
+pub struct Step(Arc<Mutex<StepState>>);
+
+#[derive(Debug)]
+struct StepState {
+    last_progress: Instant,
+    /// For each request in flight, the time until which it counts as progress.
+    requests: Vec<Weak<Instant>>,
+}
 
 impl JobProgress {
     /// Records that work is due.
@@ -70,7 +88,8 @@ impl JobProgress {
 
 impl Step {
     fn new() -> Self {
-        Self(Arc::new(Mutex::new(Instant::now())))
+        let state = StepState { last_progress: Instant::now(), requests: Vec::new() };
+        Self(Arc::new(Mutex::new(state)))
     }
 
     /// The step in whose scope the caller runs.
@@ -80,13 +99,29 @@ impl Step {
 
     /// Records progress.
     pub fn advance(&self) {
-        *lock(&self.0) = Instant::now();
+        lock(&self.0).last_progress = Instant::now();
     }
 
     /// Counts the next `duration` as progress, or the time until the next [`Self::advance`]. This
     /// is for local work that cannot report its progress, such as SQLite's integrity check.
     pub fn allow(&self, duration: Duration) {
-        *lock(&self.0) = Instant::now() + duration;
+        lock(&self.0).last_progress = Instant::now() + duration;
+    }
+
+    /// Awaits a request that sends this many bytes, and counts their [`sending_time`] as progress.
+    /// `request` includes its retries, so they do not extend that time.
+    pub(crate) async fn while_sending<T, E>(
+        self,
+        bytes: usize,
+        request: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let deadline = Arc::new(Instant::now() + sending_time(bytes));
+        {
+            let requests = &mut lock(&self.0).requests;
+            requests.retain(|other| other.strong_count() > 0);
+            requests.push(Arc::downgrade(&deadline));
+        }
+        request.await.inspect(|_| self.advance())
     }
 
     /// Awaits `work`, whose operations on stores advance this step.
@@ -101,7 +136,9 @@ impl Step {
 
     /// The time since the last progress.
     pub(crate) fn idle_time(&self) -> Duration {
-        lock(&self.0).elapsed()
+        let state = lock(&self.0);
+        let deadlines = state.requests.iter().filter_map(Weak::upgrade).map(|deadline| *deadline);
+        deadlines.fold(state.last_progress, Instant::max).elapsed()
     }
 }
 
@@ -135,6 +172,23 @@ mod tests {
         assert_eq!(job.stalled_seconds(), None, "local work within its allowance");
         sleep(STALL_LIMIT).await;
         assert_eq!(job.stalled_seconds(), Some(60), "local work beyond its allowance");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_counts_as_progress_for_as_long_as_its_size_needs() {
+        const BYTES: usize = 800 << 10;
+        let job = JobProgress::default();
+        let step = job.begin();
+        let hung = step.clone().while_sending(BYTES, std::future::pending::<Result<(), ()>>());
+        let hung = tokio::spawn(hung);
+
+        // A concurrent request that ends takes only its own time with it.
+        step.clone().while_sending(100 * BYTES, async { Ok::<_, ()>(()) }).await.unwrap();
+        sleep(Duration::from_secs(159)).await;
+        assert_eq!(job.stalled_seconds(), None);
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(job.stalled_seconds(), Some(60));
+        hung.abort();
     }
 
     #[tokio::test(start_paused = true)]

@@ -17,7 +17,7 @@ use crate::{
     AtomicFile, Error, Step, TemporaryName,
     atomic_file::directory_of,
     blob::Location,
-    cloud::Bucket,
+    cloud::{BUFFERED_BYTES, Bucket},
     durability::sync_file,
     local::{self, CHUNK_BYTES},
     timeout::{bounded, bounded_request},
@@ -120,7 +120,18 @@ impl Object {
         let stored = bucket.request(|store| async move {
             store.put_opts(key, content.clone(), PutOptions::from(attributes.clone())).await
         });
-        stored.await.map(drop)
+        bucket.while_sending(content.content_length(), stored).await.map(drop)
+    }
+
+    fn put_part(
+        &self,
+        upload: &mut Box<dyn MultipartUpload>,
+        part: PutPayload,
+    ) -> impl Future<Output = object_store::Result<()>> + use<> {
+        // In the stream to a file server, a part waits for the earlier ones to leave the buffers.
+        let is_streamed = self.bucket.provider.is_file_server();
+        let bytes = if is_streamed { BUFFERED_BYTES } else { part.content_length() };
+        self.bucket.while_sending(bytes, upload.put_part(part))
     }
 
     async fn start(&self) -> Result<Box<dyn MultipartUpload>, Error> {
@@ -138,11 +149,11 @@ impl Object {
         upload: &mut Box<dyn MultipartUpload>,
         part: PutPayload,
     ) -> Result<(), Error> {
-        match bounded_request(upload.put_part(part.clone())).await.map_err(Error::from) {
+        match bounded_request(self.put_part(upload, part.clone())).await.map_err(Error::from) {
             Err(error) if self.bucket.adopts_checksums(&error) => {
                 drop(bounded_request(upload.abort()).await);
                 *upload = self.start().await?;
-                Ok(bounded_request(upload.put_part(part)).await?)
+                Ok(bounded_request(self.put_part(upload, part)).await?)
             }
             sent => sent,
         }
@@ -227,7 +238,7 @@ impl Upload {
                 wait_until_fewer(in_flight, 1).await?;
                 if object.bucket.provider.is_file_server() {
                     // An empty part ends the stream, which must not stay open until the commit.
-                    bounded_request(upload.put_part(PutPayload::new())).await?;
+                    bounded_request(object.put_part(upload, PutPayload::new())).await?;
                 }
                 Ok(())
             }
@@ -336,7 +347,8 @@ impl Upload {
                     self.part_bytes *= 2;
                 }
                 wait_until_fewer(in_flight, *concurrency).await?;
-                in_flight.spawn(Step::current().scope(upload.put_part(part.into_iter().collect())));
+                let sending = object.put_part(upload, part.into_iter().collect());
+                in_flight.spawn(Step::current().scope(sending));
                 Ok(())
             }
         }

@@ -24,7 +24,7 @@ use object_store::{
 use rq_sync::lock;
 
 use super::{explain::element, settings::Provider};
-use crate::{Error, OpenError, timeout::bounded_request};
+use crate::{Error, OpenError, Step, timeout::bounded_request};
 
 /// How often one request is repeated after an adaptation: once for the region, once for checksums.
 const ADAPTATIONS_MAX: usize = 2;
@@ -282,10 +282,21 @@ impl Bucket {
         content: &Bytes,
         options: &PutOptions,
     ) -> Result<PutResult, Error> {
-        self.request(|store| async move {
+        let request = self.request(|store| async move {
             store.put_opts(key, content.clone().into(), options.clone()).await
-        })
-        .await
+        });
+        self.while_sending(content.len(), request).await
+    }
+
+    /// Awaits a request that sends this many bytes, as progress of the current step.
+    pub(crate) fn while_sending<T, E, Request: Future<Output = Result<T, E>>>(
+        &self,
+        bytes: usize,
+        request: Request,
+    ) -> impl Future<Output = Result<T, E>> + use<T, E, Request> {
+        // An SFTP server acknowledges each block, so its progress need not be assumed.
+        let unobserved_bytes = if self.provider == Provider::Sftp { 0 } else { bytes };
+        Step::current().while_sending(unobserved_bytes, Box::pin(request))
     }
 }
 

@@ -25,8 +25,8 @@ use percent_encoding::percent_decode_str;
 use rq_sync::lock;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::{file_upload::FileUpload, http::UPLOAD_RATE_MIN};
-use crate::OpenError;
+use super::file_upload::FileUpload;
+use crate::{OpenError, progress::sending_time};
 
 /// How long a server may take for an operation, apart from the transfer of data.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -279,7 +279,7 @@ pub(super) async fn in_time<T>(
     bytes: usize,
     operation: impl Future<Output = Result<T>>,
 ) -> Result<T> {
-    let timeout = RESPONSE_TIMEOUT + Duration::from_secs(bytes as u64 / UPLOAD_RATE_MIN);
+    let timeout = RESPONSE_TIMEOUT + sending_time(bytes);
     let result = tokio::time::timeout(timeout, operation).await;
     if result.is_err() {
         server.disconnect().await;

@@ -21,7 +21,7 @@ use super::file_server::{FileStore, failure, in_time};
 use crate::Step;
 
 /// The data that may still be in buffers when a part is handed over, or the stream ends.
-const BUFFERED_BYTES: usize = 2 << 20;
+pub(crate) const BUFFERED_BYTES: usize = 2 << 20;
 
 /// A part, and the sender that reports when the stream has taken the part.
 type Part = (PutPayload, oneshot::Sender<()>);

@@ -17,14 +17,11 @@ use object_store::{
 use super::{
     explain::{TLS_FAILURES, root_cause},
     listing,
-    send_queue::while_sending,
 };
-use crate::Step;
+use crate::{Step, progress::sending_time};
 
 /// How long the store may take to begin its response, after the request has been sent.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
-/// The slowest upload that is waited for, in bytes per second.
-pub(super) const UPLOAD_RATE_MIN: u64 = 8 << 10;
 
 /// Creates the library's HTTP clients, each inside a [`Layer`].
 #[derive(Debug)]
@@ -40,13 +37,9 @@ impl HttpConnector for LayerConnector {
 struct Layer(HttpClient);
 
 impl Layer {
-    /// Sends a request, and advances the current step while data moves in either direction.
+    /// Sends a request, and advances the current step while the response arrives.
     async fn execute(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let response = if request.body().content_length() == 0 {
-            self.0.execute(request).await?
-        } else {
-            while_sending(&request.uri().to_string(), self.0.execute(request)).await?
-        };
+        let response = self.0.execute(request).await?;
         // An error that the library retries is no progress.
         if !response.status().is_success() {
             return Ok(response);
@@ -100,7 +93,7 @@ fn timeout_of(request: &HttpRequest) -> Duration {
     if is_copy || is_block_list || request.method() == Method::POST {
         return super::READ_TIMEOUT;
     }
-    RESPONSE_TIMEOUT + Duration::from_secs(request.body().content_length() as u64 / UPLOAD_RATE_MIN)
+    RESPONSE_TIMEOUT + sending_time(request.body().content_length())
 }
 
 fn is_tls_failure(error: &dyn Error) -> bool {

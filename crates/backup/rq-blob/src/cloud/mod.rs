@@ -15,7 +15,6 @@ mod http;
 mod listing;
 mod propfind;
 mod s3;
-mod send_queue;
 pub(crate) mod settings;
 mod sftp;
 mod ssh;
@@ -32,6 +31,7 @@ use self::{
 pub(crate) use self::{
     bucket::{Bucket, Conditions},
     file_server::failure,
+    file_upload::BUFFERED_BYTES,
 };
 use crate::OpenError;
 

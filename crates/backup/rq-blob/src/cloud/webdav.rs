@@ -35,7 +35,6 @@ use super::{
     file_server::{Address, FileServer, FileStore, failure, not_found},
     http::LayerConnector,
     propfind::{self, Resource},
-    send_queue::while_sending,
     settings::{StoreSettings, Variables, given},
 };
 use crate::{OpenError, Step};
@@ -268,7 +267,7 @@ impl FileServer for WebDavServer {
         if let Some(length) = length {
             request = request.header(header::CONTENT_LENGTH, length);
         }
-        while_sending(self.origin.as_str(), send(request, key)).await.map(drop)
+        send(request, key).await.map(drop)
     }
 
     async fn rename(&self, from: &Key, to: &Key) -> Result<()> {
