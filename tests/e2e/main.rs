@@ -40,6 +40,7 @@ mod bad_day;
 mod desk;
 
 /// Following the tools' advice, and undoing a restore.
+mod addresses;
 mod advice;
 
 /// Creating, exporting, restoring and removing the directories of applications, without mounting them.

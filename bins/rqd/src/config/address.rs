@@ -60,6 +60,38 @@ impl HostPort {
         vec![if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }]
     }
 
+    /// Says what keeps the address from being bound or dialed on any machine.
+    pub(crate) fn defect(&self) -> Option<&'static str> {
+        if !self.port.is_empty() && self.port.parse::<u16>().is_err() {
+            return Some("its port is not a number from 0 to 65535");
+        }
+        let is_allowed =
+            |character: char| character.is_alphanumeric() || ".-_:%".contains(character);
+        if !self.host.chars().all(is_allowed) {
+            return Some("its host contains a space or a punctuation mark");
+        }
+
+        // No name consists of numbers alone.
+        let parts: Vec<_> = self.host.split('.').collect();
+        let is_numeric = parts.iter().all(|part| part.parse::<u64>().is_ok());
+        let exceeds_byte = parts.iter().any(|part| part.parse::<u8>().is_err());
+        if is_numeric && (parts.len() > 4 || parts.len() == 4 && exceeds_byte) {
+            return Some("its host is not a valid IP address");
+        }
+        None
+    }
+
+    /// Whether binding one of the two addresses keeps the other from being bound.
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        let port = self.port.parse::<u16>().unwrap_or_default();
+        let covers = |wide: &Self, narrow: &Self| match wide.host.as_str() {
+            "" | "::" => true,
+            "0.0.0.0" => narrow.host.parse::<Ipv4Addr>().is_ok(),
+            host => host == narrow.host,
+        };
+        port != 0 && other.port.parse() == Ok(port) && (covers(self, other) || covers(other, self))
+    }
+
     /// Whether only this machine can reach the address: the name localhost or a loopback address. Other names are not
     /// resolved and count as reachable from outside.
     pub fn is_loopback(&self) -> bool {

@@ -171,6 +171,11 @@ pub(crate) fn warnings(cli: &Cli) -> Vec<String> {
     warnings
 }
 
+/// Splits the value of `-join`. Spaces around an address are ignored.
+pub(super) fn join_addresses(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim)
+}
+
 fn forming(cli: &Cli) -> Result<Forming, ConfigError> {
     let flags = &cli.cluster;
     let timeout = || non_negative("bootstrap-expect-timeout", flags.bootstrap_expect_timeout);
@@ -189,7 +194,7 @@ fn forming(cli: &Cli) -> Result<Forming, ConfigError> {
         });
     }
     let Some(list) = given(&flags.join) else { return Ok(Forming::Alone) };
-    let addresses = list.split(',').map(str::to_owned).collect();
+    let addresses = join_addresses(&list).map(str::to_owned).collect();
     Ok(match usize::try_from(flags.bootstrap_expect) {
         Ok(expect) if expect > 0 => Forming::Together { addresses, expect, timeout: timeout()? },
         Ok(_) | Err(_) => Forming::Join {

@@ -109,7 +109,7 @@ pub(crate) fn cluster_formation(cli: &Cli, addresses: &Addresses) -> Result<(), 
     }
     let Some(list) = given(&flags.join) else { return Ok(()) };
     let own = [addresses.raft_advertised.as_str(), addresses.raft_bind.as_str()];
-    for address in list.split(',') {
+    for address in super::cluster::join_addresses(&list) {
         if HostPort::parse(address).is_none() {
             return Err(ConfigError::fatal(format!("{address} is an invalid join address")));
         }

@@ -6,7 +6,7 @@ use rq_otlp::{Collector, NodeIdentity};
 use rq_security::{ClusterSecret, ServerTls};
 
 use super::{backups, changes, cluster, discovery, restore};
-use crate::config::Config;
+use crate::config::{Config, Forming, HostPort};
 
 /// Returns all errors that would prevent the start of a new node, and logs the warnings.
 pub(crate) fn errors(config: &Config) -> Vec<String> {
@@ -20,6 +20,8 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
         tracing::warn!("{warning}");
     }
     let checked = [
+        own_addresses(config),
+        join_addresses(config),
         users(config),
         https(config),
         internode(config),
@@ -32,6 +34,52 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
         metrics(config),
     ];
     checked.into_iter().filter_map(Result::err).collect()
+}
+
+/// Checks what can be known about the node's addresses without binding or resolving them.
+fn own_addresses(config: &Config) -> Result<(), String> {
+    for (flag, address) in [
+        ("http-addr", &config.http.bind),
+        ("raft-addr", &config.raft_bind),
+        ("raft-adv-addr", &config.raft_advertised),
+    ] {
+        if let Some(problem) = describe_defect(flag, address) {
+            return Err(problem);
+        }
+    }
+    // The node itself never uses this address.
+    if let Some(problem) = describe_defect("http-adv-addr", &config.http.advertised) {
+        tracing::warn!("{problem}");
+    }
+
+    if config.http.bind.overlaps(&config.raft_bind) {
+        let port = config.raft_bind.port();
+        return Err(format!("-http-addr and -raft-addr both use port {port}; change one of them"));
+    }
+    Ok(())
+}
+
+/// A node can join as long as one of the addresses is valid.
+fn join_addresses(config: &Config) -> Result<(), String> {
+    let (Forming::Join { addresses, .. } | Forming::Together { addresses, .. }) =
+        &config.cluster.forming
+    else {
+        return Ok(());
+    };
+    let parsed = addresses.iter().filter_map(|address| HostPort::parse(address));
+    let problems: Vec<_> = parsed.filter_map(|address| describe_defect("join", &address)).collect();
+    if problems.len() == addresses.len() {
+        return Err(problems.join("\n"));
+    }
+    for problem in problems {
+        tracing::warn!("{problem}");
+    }
+    Ok(())
+}
+
+fn describe_defect(flag: &str, address: &HostPort) -> Option<String> {
+    let defect = address.defect()?;
+    Some(format!("-{flag}: {:?} is not of the form HOST:PORT: {defect}", address.as_str()))
 }
 
 fn users(config: &Config) -> Result<(), String> {
