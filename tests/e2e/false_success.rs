@@ -59,3 +59,22 @@ fn status_names_a_hold_and_its_owner() {
         assert!(!desk.ok("rqctl status").contains("Writes are blocked"));
     }
 }
+
+#[test]
+fn a_write_that_times_out_behind_a_transaction_has_an_error_in_each_result() {
+    let node = Node::start();
+    node.execute(r#"["CREATE TABLE t (x)"]"#);
+    let begin = r#"{"requests": [{"type": "execute", "stmt": {"sql": "BEGIN IMMEDIATE"}}]}"#;
+    assert!(node.post("/lock/hold/v2/pipeline", begin).json()["baton"].is_string());
+
+    for endpoint in ["/db/execute", "/db/request"] {
+        let writes = r#"["INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)"]"#;
+        let response = node.post(&format!("{endpoint}?db_timeout=100ms"), writes);
+        let body = response.json();
+        assert_eq!((response.status, &body["error"]), (200, &"context deadline exceeded".into()));
+        assert_eq!(
+            [&body["results"][0]["error"], &body["results"][1]["error"]],
+            [&body["error"]; 2]
+        );
+    }
+}

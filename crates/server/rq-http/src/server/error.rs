@@ -63,16 +63,19 @@ fn text_status(error: &Error) -> StatusCode {
 
 /// Whether the body of a failure has no results, as rqlite's has for the same or a similar error.
 /// `NotReady` is the exception: it lasts as long as a restore, and clients would lose all those writes.
-fn has_empty_results(error: &Error) -> bool {
-    matches!(
-        error,
+fn has_empty_results(call: &HttpCall<'_>, error: &Error) -> bool {
+    match error {
         Error::Refused(Code::DisallowedPragma | Code::NotAuthorizedStatement, _)
-            | Error::NotOpen
-            | Error::StaleRead
-            | Error::DeadlineExceeded
-            | Error::WaitTimeout { .. }
-            | Error::ReadTransactionExpired
-    )
+        | Error::NotOpen
+        | Error::StaleRead
+        | Error::ReadTransactionExpired => true,
+        // rqlite reports the timeout of a write in the result of its statement.
+        Error::DeadlineExceeded | Error::WaitTimeout { .. } => {
+            let endpoint = routes::find(call.head.uri.path()).map(|route| route.endpoint);
+            matches!(endpoint, Some(Endpoint::Query))
+        }
+        _ => false,
+    }
 }
 
 /// The response of execute, query and request to a failure as a whole.
@@ -88,7 +91,7 @@ pub(crate) fn json_reply(call: &HttpCall<'_>, error: &Error) -> Reply {
     let envelope = Envelope { error: Some(&message), ..Envelope::default() };
     let mut results = Results::new(options, rq_api::results::Limits::default());
     // Client libraries read the results and ignore an error beside them: they would treat no result as success.
-    if !has_empty_results(error) {
+    if !has_empty_results(call, error) {
         for _ in 0..call.statements {
             let (kind, origin) = (ErrorKind::Other, Origin::Write);
             let error = SqlError { kind, message: message.clone(), origin };
