@@ -87,6 +87,24 @@ pub(super) fn a_command_cannot_open_a_mount_of_the_cluster() {
     assert_eq!(node.value(COUNT), 1);
 }
 
+pub(super) fn a_transaction_beyond_the_lock_limit_fails_a_rehearsal() {
+    let node = Node::builder().flags(["-limit-lock-hold=2s"]).start();
+    node.execute(r#"["CREATE TABLE t (x)"]"#);
+    let directory = tempfile::tempdir().unwrap();
+    let rehearse = |steps: &str| {
+        let tool = format!("rqctl mount copy -- sqlite3 -bail copy/app.db {steps}");
+        run(&node, directory.path(), &format!("rqctl rehearse -- {tool}"))
+    };
+
+    let report = rehearse("'BEGIN IMMEDIATE; ALTER TABLE t ADD y' '.shell sleep 4' COMMIT");
+    let report = report.unwrap_err();
+    assert!(report.contains("exceeds -limit-lock-hold; split the transaction"), "{report}");
+    assert!(!report.contains("/lock/hold/"), "{report}");
+
+    // A transaction that commits nothing may lose the lock, and later ones are not affected.
+    rehearse("'BEGIN IMMEDIATE' '.shell sleep 4' ROLLBACK 'ALTER TABLE t ADD y'").unwrap();
+}
+
 pub(super) fn the_runbook_rehearses_django() {
     let node = Node::start();
     let mount = Mount::start(&hosts(&node), &[]);

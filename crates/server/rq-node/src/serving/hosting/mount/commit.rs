@@ -9,11 +9,15 @@ use std::sync::Arc;
 
 use crate::base::space::policy::Claim;
 use rq_mount_protocol::{Commit, Outcome, Receipt, RejectionKind, commit_too_large};
+use rq_sql::messages::LoggedError;
 use rq_sqlite::{EntryId, PageCommit, PageRejection, Writer};
 
 use super::{CATCH_UP_TIMEOUT, Mounts, position_of, rejected};
 use crate::{
-    Error, base::command::Work, serving::hosting::leases::Registry, state_machine::engine::Engine,
+    Error,
+    base::command::Work,
+    serving::{hosting::leases::Registry, transaction::lock::AbortReason},
+    state_machine::engine::Engine,
 };
 
 /// How often a commit is proposed while other entries keep coming first.
@@ -83,6 +87,7 @@ impl Mounts {
         let bytes = commit.records.len();
         self.check_limits(bytes as u64)?;
         self.state.progress.wait_applied(position.index, CATCH_UP_TIMEOUT).await?;
+        self.log_lost_lock(mount);
         let lock_wait = self.base.options.transactions.lock_wait;
         let _lock = self.take_lock(mount, lock_wait).await.ok_or(Error::EnqueueTimeout)?;
         for _ in 0..ATTEMPTS_MAX {
@@ -115,6 +120,20 @@ impl Mounts {
             }
         }
         Err(Error::Overloaded.into())
+    }
+
+    /// Logs a commit whose transaction has lost the lock to `-limit-lock-hold`. Such a commit fails
+    /// only if another write has changed data, so `rqctl rehearse` needs this message.
+    fn log_lost_lock(&self, mount: u64) {
+        if self.lock_holder() != Some(mount)
+            && self.write_lock.abort_reason(mount) == Some(AbortReason::HeldTooLong)
+        {
+            let error = LoggedError(
+                "a transaction on the mount has lost the write lock (-limit-lock-hold), so any \
+                 other write would make its commit fail",
+            );
+            tracing::debug!(component = "mount", code = LoggedError::LOCK_HOLD, "{error}");
+        }
     }
 
     fn check_limits(&self, bytes: u64) -> Result<(), CommitFailure> {

@@ -20,6 +20,12 @@ const LOCK_HOLD_FLAG: &str = "-limit-lock-hold";
 /// The default of that flag, for a rehearsal without a cluster.
 const DEFAULT_LOCK_HOLD: &str = "10s";
 
+const REMEDY_WITH_URL: &str =
+    "add /lock/hold/ to the path of the tool's URL, and connect as a user with the permission load";
+/// A mount cannot get an extended lock.
+const REMEDY_ON_MOUNT: &str = "split the transaction, stop all other writers during the migration, \
+    or raise -limit-lock-hold on the nodes";
+
 /// Suggests `batch` for each table in which an `UPDATE` or `DELETE` on the copy changed many rows.
 pub(super) async fn batch_advice(copy: &Client, longest_wait: Duration) -> Vec<String> {
     let criteria = Criteria { min_rows: 1000, ..Criteria::default() };
@@ -63,10 +69,11 @@ pub(super) fn lock_advice(
     flags: &[String],
     longest_wait: Duration,
     error_codes: &BTreeSet<String>,
+    is_on_mount: bool,
 ) -> Option<String> {
-    const REMEDY: &str = "add /lock/hold/ to the path of the tool's URL, and connect as a user with the permission load";
+    let remedy = if is_on_mount { REMEDY_ON_MOUNT } else { REMEDY_WITH_URL };
     if error_codes.contains(LoggedError::LOCK_HOLD) {
-        return Some(format!("Warning: the migration exceeds {LOCK_HOLD_FLAG}; {REMEDY}"));
+        return Some(format!("Warning: the migration exceeds {LOCK_HOLD_FLAG}; {remedy}"));
     }
     let limit = flags.iter().find_map(|flag| flag.strip_prefix(LOCK_HOLD_FLAG)?.strip_prefix('='));
     let limit = limit.unwrap_or(DEFAULT_LOCK_HOLD);
@@ -76,7 +83,7 @@ pub(super) fn lock_advice(
     }
     Some(format!(
         "Warning: writes waited for {}, and {LOCK_HOLD_FLAG} aborts a transaction after {limit}; \
-         if the tool uses one, {REMEDY}",
+         if the tool uses one, {remedy}",
         format_seconds(longest_wait.as_secs_f64())
     ))
 }
@@ -89,7 +96,7 @@ mod tests {
     fn a_wait_near_the_limit_causes_a_warning() {
         for (limit, seconds, warns) in [("10s", 4, false), ("10s", 6, true), ("0s", 60, false)] {
             let flags = [format!("-limit-lock-hold={limit}")];
-            let advice = lock_advice(&flags, Duration::from_secs(seconds), &BTreeSet::new());
+            let advice = lock_advice(&flags, Duration::from_secs(seconds), &BTreeSet::new(), false);
             assert_eq!(advice.is_some(), warns);
         }
     }

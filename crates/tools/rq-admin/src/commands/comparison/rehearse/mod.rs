@@ -16,6 +16,7 @@ mod writes;
 
 use std::{path::PathBuf, time::Duration};
 
+use rq_sql::messages::LoggedError;
 use rq_sqlite::{Comparison, Damage, Difference};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -134,21 +135,25 @@ async fn observe(
         outcome => outcome,
     };
     let cluster_change = checking.await;
+    let is_on_mount = open_marker.exists();
     let has_used_copy =
-        open_marker.exists() || copy::count_statements(&node.client).await? != earlier_statements;
+        is_on_mount || copy::count_statements(&node.client).await? != earlier_statements;
     let errors = if is_tool { copy::sql_errors(node).await? } else { copy::SqlErrors::default() };
     let mut observed = Observations {
         outcome,
         longest_wait,
         cluster_change,
         has_used_copy,
+        has_lost_mount_lock: is_on_mount && errors.codes.contains(LoggedError::LOCK_HOLD),
         sql_errors: errors.messages,
         failed_write: errors.failed_write,
         advice: long_writes::batch_advice(&node.client, longest_wait).await,
     };
     if is_tool {
         observed.advice.extend(long_writes::steps_advice(&errors.codes));
-        observed.advice.extend(long_writes::lock_advice(&setup.flags, longest_wait, &errors.codes));
+        let advice =
+            long_writes::lock_advice(&setup.flags, longest_wait, &errors.codes, is_on_mount);
+        observed.advice.extend(advice);
     }
     Ok(observed)
 }

@@ -26,6 +26,9 @@ const NOT_REACHED: &str = "nothing was rehearsed, because the command ran no sta
 const NOT_CHANGED: &str = "nothing was rehearsed, because the migration changed no definition and \
     no row; check that it was not already applied, and that no tool gave up at a question";
 
+const LOCK_LOST: &str = "a transaction on the mount has exceeded -limit-lock-hold, so the \
+    migration would fail beside any other write";
+
 /// What was observed while the migration ran.
 pub(super) struct Observations {
     /// How the migration has ended.
@@ -35,6 +38,9 @@ pub(super) struct Observations {
     pub(super) advice: Vec<String>,
     /// Whether the migration has run a statement on the copy, or has opened a mount of the copy.
     pub(super) has_used_copy: bool,
+    /// Whether a transaction on a mount has exceeded `-limit-lock-hold`. The copy may have accepted
+    /// its commit, because nothing else changes the copy.
+    pub(super) has_lost_mount_lock: bool,
     /// The last errors that the copy has returned to a tool.
     pub(super) sql_errors: Vec<String>,
     /// See [`super::copy::SqlErrors::failed_write`].
@@ -148,6 +154,9 @@ impl Rehearsal {
                     .last()
                     .map(|error| format!("the last SQL error was: {error}")),
             );
+        }
+        if self.observed.has_lost_mount_lock && self.observed.outcome.is_ok() {
+            reasons.push(LOCK_LOST.to_owned());
         }
         if self.has_missed_copy(args) {
             reasons.push(NOT_REACHED.to_owned());
