@@ -532,6 +532,20 @@ fn a_wal_that_is_damaged_after_a_partial_checkpoint_is_not_replayed() {
 }
 
 #[test]
+fn the_runbook_finds_a_stale_fts5_index_of_external_content() {
+    let scene = Scene::new("");
+    scene.node.execute(r#"["CREATE VIRTUAL TABLE search USING fts5 (text, content=notes)"]"#);
+    let check = "INSERT INTO name (name, rank) VALUES ('integrity-check', 1)";
+    scene.desk.expect("rqctl runbook damaged-file -o json", 0, check);
+
+    let request = format!("[{:?}]", check.replace("name", "search"));
+    assert!(scene.node.post("/db/execute", &request).text().contains("\"error\""));
+    scene.node.execute(r#"["INSERT INTO search (search) VALUES ('rebuild')"]"#);
+    scene.node.execute(&request);
+    assert!(!scene.is_damaged());
+}
+
+#[test]
 fn a_stale_full_text_index_is_not_damage() {
     let scene = Scene::new("");
     scene.node.execute(r#"["CREATE VIRTUAL TABLE search USING fts4 (text, content=notes)"]"#);

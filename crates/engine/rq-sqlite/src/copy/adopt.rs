@@ -541,6 +541,23 @@ mod tests {
     }
 
     #[test]
+    fn a_full_text_index_whose_rows_cannot_be_read_is_unchecked() {
+        prepare_library().unwrap();
+        for script in [
+            "CREATE VIRTUAL TABLE search USING fts4(body, compress=pack, uncompress=unpack)",
+            "CREATE VIRTUAL TABLE search USING fts4(body, content=posts); DROP TABLE posts",
+        ] {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path().join("database");
+            let script = format!("CREATE TABLE posts(body); {script}");
+            Connection::open(&path).unwrap().execute_batch(&script).unwrap();
+            let unchecked_tables = ["search".to_owned()].into();
+            let expected = CheckReport { unchecked_tables, ..CheckReport::default() };
+            assert_eq!(check(&path).unwrap(), expected, "{script}");
+        }
+    }
+
+    #[test]
     fn a_broken_index_that_cannot_be_rebuilt_is_damage() {
         prepare_library().unwrap();
         let directory = tempfile::tempdir().unwrap();

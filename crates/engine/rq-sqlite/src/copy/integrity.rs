@@ -55,7 +55,11 @@ impl CheckReport {
             if is_contentless(connection, table) {
                 return false;
             }
-            self.stale_search_tables.insert(table.to_owned());
+            if is_unchecked_search_table(problem) {
+                self.unchecked_tables.insert(table.to_owned());
+            } else {
+                self.stale_search_tables.insert(table.to_owned());
+            }
             return true;
         }
         match mismatched_index(problem) {
@@ -80,6 +84,13 @@ fn stale_search_table(problem: &str) -> Option<&str> {
     }
     let message = problem.strip_prefix("unable to validate the inverted index for FTS")?;
     Some(message.split_once(" table main.")?.1.rsplit_once(": ")?.0)
+}
+
+/// Whether a full-text module could not read the rows, as when they need an application's function.
+/// A rebuild would fail in the same way.
+fn is_unchecked_search_table(problem: &str) -> bool {
+    problem.starts_with("unable to validate ")
+        && !problem.ends_with(": database disk image is malformed")
 }
 
 /// Whether a full-text table has no rows from which to rebuild its index, which is then the only copy.
