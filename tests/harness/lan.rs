@@ -150,9 +150,9 @@ impl Machine {
                  -join {peers} -join-interval 500ms -join-attempts 100 {timeout} {flags} node"));
     }
 
-    /// Sends a signal to the main process of a service.
+    /// Sends a signal to the main process of a service, as [`Process::signal`] does.
     pub fn signal(&self, service: &str, signal: Signal) {
-        signal_process(child_of(&self.services[service]), signal);
+        crate::process::signal_job(child_of(&self.services[service]), signal);
         // `nsenter` suspends itself together with its child.
         if signal == Signal::CONT {
             signal_process(self.services[service].id(), signal);

@@ -48,7 +48,7 @@ pub fn signal_process(process: u32, signal: Signal) {
 
 pub(crate) fn children_of(process: u32) -> Vec<u32> {
     let parent = format!("\nPPid:\t{process}\n");
-    let entries = fs::read_dir("/proc").expect("/proc is mounted").flatten();
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let children = entries.filter(|it| {
         fs::read_to_string(it.path().join("status")).is_ok_and(|it| it.contains(&parent))
     });

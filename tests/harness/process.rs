@@ -11,7 +11,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, getpgid};
+
+use crate::mount::{children_of, signal_process};
 
 /// The interval between polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -65,12 +67,10 @@ impl Process {
         self.stderr.lock().expect("no collector panics").clone()
     }
 
-    /// Sends a signal. Does nothing if the process has exited. After `STOP`, waits until it has stopped.
+    /// Sends a signal; SIGINT and SIGHUP go to the process group, as from a terminal. Does nothing if
+    /// the process has exited. After `STOP`, waits until it has stopped.
     pub fn signal(&self, signal: Signal) {
-        let id = i32::try_from(self.child.id()).expect("process ids are positive i32");
-        let pid = Pid::from_raw(id).expect("a process id is not 0");
-        // The process may have exited in the meantime.
-        let _ended = kill_process(pid, signal);
+        signal_job(self.id(), signal);
         // Other threads keep running, and may respond to a request, until one of them has handled the signal.
         let began = Instant::now();
         while signal == Signal::STOP && self.has_running_thread() && began.elapsed() < STOP_TIMEOUT
@@ -123,6 +123,26 @@ impl Drop for Process {
         // Both calls fail only if the process has already exited.
         drop(self.child.kill());
         drop(self.child.wait());
+    }
+}
+
+/// Signals a process. The signals of a terminal also reach the descendants in its process group.
+///
+/// That group is the test's own, so that Ctrl-C on `cargo test` leaves no program behind.
+pub(crate) fn signal_job(leader: u32, signal: Signal) {
+    let group_of = |process: u32| getpgid(Pid::from_raw(process.cast_signed())).ok();
+    let mut members = vec![leader];
+    if [Signal::INT, Signal::HUP].contains(&signal) {
+        let mut unvisited = vec![leader];
+        while let Some(parent) = unvisited.pop() {
+            let mut children = children_of(parent);
+            children.retain(|child| group_of(*child) == group_of(leader));
+            members.extend(&children);
+            unvisited.extend(children);
+        }
+    }
+    for member in members {
+        signal_process(member, signal);
     }
 }
 

@@ -121,6 +121,23 @@ pub(super) fn run_as_keeps_ambient_capabilities_and_changes_the_group() {
     }
 }
 
+/// `timeout` sends two, and many programs take a second signal as an order to abort.
+pub(super) fn a_duplicate_sigterm_is_forwarded_once() {
+    let node = Node::start();
+    let script =
+        "count=0; trap 'count=$((count + 1)); echo $count' TERM; trap exit USR1; echo ready
+        while :; do sleep 0.01; done";
+    let mut mount = Mount::start(&hosts(&node), &["--", "sh", "-c", script]);
+    wait_until("the command runs", || !mount.process().stdout().is_empty());
+    for _ in 0..2 {
+        mount.process().signal(Signal::TERM);
+        std::thread::sleep(std::time::Duration::from_millis(200));
+    }
+    mount.process().signal(Signal::USR1);
+    mount.wait();
+    assert_eq!(mount.process().stdout(), ["ready", "1"]);
+}
+
 /// As beside a sidecar, on a volume that everyone may write to.
 pub(super) fn no_local_database_appears_between_mounts() {
     let node = Node::start();

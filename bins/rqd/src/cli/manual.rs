@@ -36,7 +36,7 @@ The files of users, secrets and certificates are reloaded when they change.",
         "SIGNALS",
         "\
 TERM, INT   transfer leadership, give running requests a few seconds to finish, exit;
-            a second signal exits immediately
+            a second signal exits immediately, except a TERM repeated within a second
 HUP         ignored, because files are reloaded automatically; on a terminal, same as TERM
 KILL        loses no acknowledged write",
     ),

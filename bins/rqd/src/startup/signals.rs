@@ -17,7 +17,7 @@ use tokio::{
     runtime::{Builder, Runtime},
     signal::unix::{Signal, SignalKind, signal},
     sync::watch,
-    time::timeout,
+    time::{Instant, timeout},
 };
 
 /// The usual timeout for a graceful stop, after which the process exits. Acknowledged writes are always on disk, so
@@ -25,6 +25,9 @@ use tokio::{
 pub(crate) const STOP_TIME: Duration = Duration::from_millis(4800);
 /// How long a forced exit waits for standard error to accept the last log lines.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// A SIGTERM that is repeated within this time counts once, because `timeout` sends it twice.
+const DUPLICATE_TIME: Duration = Duration::from_secs(1);
 
 /// The exit code after a requested stop.
 const STOPPED_CODE: i32 = 0;
@@ -50,6 +53,7 @@ impl Signals {
                 interrupt: signal(SignalKind::interrupt())?,
                 hangup: signal(SignalKind::hangup())?,
                 has_terminal: io::stderr().is_terminal(),
+                last_termination: None,
             }
         };
         let (arrived, has_arrived) = watch::channel(false);
@@ -107,6 +111,7 @@ struct SignalStreams {
     interrupt: Signal,
     hangup: Signal,
     has_terminal: bool,
+    last_termination: Option<Instant>,
 }
 
 impl SignalStreams {
@@ -114,7 +119,13 @@ impl SignalStreams {
     async fn next(&mut self) -> &'static str {
         loop {
             return tokio::select! {
-                _ = self.terminate.recv() => "terminated",
+                _ = self.terminate.recv() => {
+                    if self.last_termination.is_some_and(|last| last.elapsed() < DUPLICATE_TIME) {
+                        continue;
+                    }
+                    self.last_termination = Some(Instant::now());
+                    "terminated"
+                }
                 _ = self.interrupt.recv() => "interrupt",
                 _ = self.hangup.recv() => {
                     if self.has_terminal {

@@ -174,6 +174,12 @@ pub(crate) fn outputs(command: &mut Command) -> Result<[String; 2], Failure> {
     evaluate(command.output())
 }
 
+/// Like [`output`], but out of the reach of Ctrl-C. The engine would continue the work of a client
+/// that has died, and nothing would wait for its end.
+pub(crate) fn uninterrupted_output(command: &mut Command) -> Result<String, Failure> {
+    output(command.process_group(0))
+}
+
 /// Like [`output`], but kills the program and its plugin after a timeout.
 pub(crate) fn output_within(command: &mut Command, timeout: Duration) -> Result<String, Failure> {
     let child = command

@@ -9,7 +9,7 @@ use rq_terminal::failure::Failure;
 use serde_json::json;
 
 use crate::{
-    docker::{Docker, failed_at, output, program, refusal, while_trying},
+    docker::{Docker, failed_at, program, refusal, uninterrupted_output, while_trying},
     engine::{Container, encode},
     images::{Image, Pins},
     instance::OVERRIDE_FILE,
@@ -235,13 +235,13 @@ impl OriginalContainers {
     pub fn stop(&self, project: &Project) -> Result<(), Failure> {
         if self.are_running() {
             let folder = UserFolder::open(&self.directory, &project.invocation)?;
-            output(
+            uninterrupted_output(
                 folder.compose(&project.files).args(profile_flags(&project.profiles)).arg("stop"),
             )
             .map_err(while_trying("stop the project"))?;
             // Compose leaves the containers of `docker compose run` alone, which may remove themselves.
             for container in self.containers.iter().filter(|container| !container.is_regular()) {
-                drop(output(program().args(["stop", container.id()])));
+                drop(uninterrupted_output(program().args(["stop", container.id()])));
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use signal_hook::{consts, flag, iterator::Signals, low_level};
@@ -26,6 +26,9 @@ const BLOCKED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a second signal waits for any command to react.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A SIGTERM that is repeated within this time counts once.
+const DUPLICATE_TIME: Duration = Duration::from_secs(1);
 
 static STATE: LazyLock<Mutex<SignalState>> = LazyLock::new(Mutex::default);
 
@@ -82,8 +85,27 @@ pub enum Action {
     Ignore,
 }
 
+/// Recognizes a duplicate SIGTERM. `timeout` signals its command, and then the whole process group.
+#[derive(Debug, Default)]
+pub struct Terminations {
+    /// When the last SIGTERM arrived that was no duplicate.
+    last: Option<Instant>,
+}
+
+impl Terminations {
+    /// Records a SIGTERM, and returns whether it only repeats the previous one.
+    pub fn is_duplicate(&mut self) -> bool {
+        if self.last.is_some_and(|last| last.elapsed() < DUPLICATE_TIME) {
+            return true;
+        }
+        self.last = Some(Instant::now());
+        false
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct SignalState {
+    terminations: Terminations,
     /// For each signal, a flag that its handler sets.
     arrivals: [Arc<AtomicBool>; 3],
     pub(crate) actions: [Action; 3],
@@ -127,6 +149,10 @@ impl SignalState {
     }
 
     pub(crate) fn receive(&mut self, signal: Signal) {
+        if signal == Signal::Terminate && self.terminations.is_duplicate() {
+            return;
+        }
+
         let may_end_process = !self.is_survived[signal as usize];
         match self.actions[signal as usize] {
             Action::Ignore => return,

@@ -57,6 +57,7 @@ pub(super) fn a_failed_creation_leaves_the_project_as_it_was(docker: DockerRelea
     lab.fail(0, &format!("{create} --yes --size 1MB"), "The project is running again");
     assert_eq!(lab.run(0, STATE), "running always");
 
+    resume_after_ctrl_c_during_the_stop(&mut lab, &create);
     resume_despite_repeated_signals(&mut lab, &create);
     repeat_after_kills(&mut lab, &create);
 
@@ -102,6 +103,22 @@ fn start_paused_creation(lab: &mut ComposeLab, create: &str) -> PausingRelay {
     wait_until("the upload is paused", || relay.is_paused());
     lab.wait(0, "echo [$(docker ps --quiet)]", "[]");
     relay
+}
+
+fn resume_after_ctrl_c_during_the_stop(lab: &mut ComposeLab, create: &str) {
+    // A suspended container takes its whole grace period to stop.
+    let main_process = "docker inspect wiki-web --format '{{.State.Pid}}'";
+    let suspended = lab.run(0, main_process);
+    lab.run(0, &format!("kill -STOP {suspended}"));
+    lab.start_rqctl(0, "create", &format!("{} --yes", create.trim_start_matches("rqctl ")));
+    let has_pending_signal = format!("grep -c '^ShdPnd:.*[1-9a-f]' /proc/{suspended}/status");
+    lab.wait(0, &has_pending_signal, "1");
+
+    let machine = &lab.machines[0];
+    machine.signal("create", Signal::INT);
+    wait_until("the command ends", || machine.log("create").contains("project is running again"));
+    assert_ne!(lab.run(0, main_process), suspended, "the engine is still stopping the container");
+    assert_eq!(lab.run(0, STATE), "running always");
 }
 
 fn resume_despite_repeated_signals(lab: &mut ComposeLab, create: &str) {

@@ -4,6 +4,7 @@ use std::{
     env,
     ffi::OsString,
     fs,
+    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::Command,
     time::Duration,
@@ -175,7 +176,8 @@ WantedBy=multi-user.target
 
 /// Runs a program, and returns its output.
 fn run(program: &str, arguments: &[&str]) -> Result<String, Failure> {
-    let output = Command::new(program).args(arguments).output();
+    // Ctrl-C must not reach `systemctl`. systemd would continue a job that we then take for failed.
+    let output = Command::new(program).args(arguments).process_group(0).output();
     let output = output.map_err(|error| files::failed("run", program.as_ref(), &error))?;
     if !output.status.success() {
         let reason = String::from_utf8_lossy(&output.stderr);

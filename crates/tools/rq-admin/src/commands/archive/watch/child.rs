@@ -10,7 +10,7 @@ use std::{
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption,
-    signals::{self, Action},
+    signals::{self, Action, Terminations},
 };
 use rustix::process::{
     Pid, Signal, WaitOptions, kill_process, test_kill_process_group, wait, waitpid,
@@ -126,6 +126,7 @@ fn catch_signals() -> io::Result<UnboundedReceiver<CaughtSignal>> {
     let mut signals = SignalsInfo::<WithRawSiginfo>::new(SIGNALS.map(Signal::as_raw))?;
     let (sender, receiver) = mpsc::unbounded_channel();
     thread::Builder::new().name("rq-signals".to_owned()).spawn(move || {
+        let mut terminations = Terminations::default();
         for info in &mut signals {
             // The codes of `kill` and its relatives are zero or negative.
             #[cfg(target_os = "linux")]
@@ -133,6 +134,9 @@ fn catch_signals() -> io::Result<UnboundedReceiver<CaughtSignal>> {
             #[cfg(not(target_os = "linux"))]
             let is_from_kernel = info.si_pid == 0;
             let Some(signal) = Signal::from_named_raw(info.si_signo) else { continue };
+            if signal == Signal::TERM && terminations.is_duplicate() {
+                continue;
+            }
             let is_from_terminal = is_from_kernel && TERMINAL_SIGNALS.contains(&signal);
             if sender.send(CaughtSignal { signal, is_from_terminal }).is_err() {
                 return;
