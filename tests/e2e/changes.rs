@@ -15,7 +15,7 @@ use rusqlite::Connection;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::members::wait;
+use crate::{desk::Desk, members::wait};
 
 /// Reads the change stream line by line.
 struct Lines(BufReader<TcpStream>);
@@ -320,6 +320,27 @@ fn changes_are_retained_beyond_their_limit_while_the_endpoint_is_down() {
         node.execute(r#"["INSERT INTO t VALUES (99, NULL)"]"#);
         bytes() < 34_000_000
     });
+}
+
+#[test]
+fn status_warns_of_a_gap_and_of_a_dropped_message() {
+    let warning = "has left a gap in the changes for the webhook";
+    let mut desk = Desk::new();
+    let address = endpoint(&Arc::default());
+    let node = Node::builder().flags(["-cdc-config", &address]).errors_expected().start();
+    desk.connect(&node);
+    node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
+    wait("the row is delivered", || node.get("/status").json()["cdc"]["highwater_mark"] != 0);
+    desk.expect("rqctl status", 0, "All is well");
+    assert_eq!(node.post("/db/load", node.get("/db/backup").body).status, 200);
+    wait("a load leaves a gap", || desk.run("rqctl status").1.contains(warning));
+
+    let address = format!("http://{}/", rq_tests::free_addresses().0);
+    let config = json!({ "endpoint": address, "transmit_max_retries": 1 }).to_string();
+    let node = Node::builder().flags(["-cdc-config", &config]).errors_expected().start();
+    desk.connect(&node);
+    node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
+    wait("the message is dropped", || desk.run("rqctl status").1.contains(warning));
 }
 
 #[test]

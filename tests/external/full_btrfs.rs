@@ -19,6 +19,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite("full_btrfs::the_last_byte_kills_no_node_with_a_foreign_index", || {
             take_last_byte(true);
         }),
+        suite("full_btrfs::a_used_up_quota_kills_no_node", use_up_quota),
         suite("full_btrfs::uploads_to_another_subvolume_refuse_no_write", uploads_stop),
     ]
 }
@@ -81,6 +82,34 @@ fn take_last_byte(is_index_foreign: bool) {
     if let Some(mut program) = other_program {
         program.wait().unwrap();
     }
+}
+
+/// The quota of a subvolume is used up, while the disk reports plenty of free space.
+fn use_up_quota() {
+    let disk = Disk::create_btrfs(1000 * MB).unwrap();
+    let volume = disk.path().join("volume");
+    let desk = Desk::new();
+    let btrfs = |words: &str| desk.ok(&format!("btrfs {words} {}", volume.display()));
+    btrfs("subvolume create");
+    btrfs("quota enable");
+    let mut node = Node::builder().directory(&volume.join("data")).errors_expected().start();
+    node.execute(r#"["CREATE TABLE t (x)"]"#);
+    node.execute(INSERT);
+
+    // After a sync, the next change of a mapped page needs space. A checkpoint makes one.
+    disk.sync();
+    btrfs("qgroup limit 4K");
+    thread::scope(|scope| {
+        for (target, body) in [("/db/query", r#"["SELECT count(*) FROM t"]"#), ("/snapshot", "")] {
+            let node = &node;
+            scope.spawn(move || node.post(target, body));
+        }
+        thread::sleep(Duration::from_secs(10));
+        btrfs("qgroup limit none");
+    });
+    assert!(node.process().try_wait().is_none(), "the node has died:\n{}", node.log());
+    wait_until("writes resume", || node.post("/db/execute", INSERT).status == 200);
+    assert_eq!(node.value("PRAGMA integrity_check"), "ok");
 }
 
 fn uploads_stop() {

@@ -88,7 +88,7 @@ pub(crate) fn suites() -> Vec<Suite> {
     ]
 }
 
-fn need_mount() -> Result<(), String> {
+pub(crate) fn need_mount() -> Result<(), String> {
     Disk::mount().map(drop)
 }
 
@@ -99,9 +99,14 @@ pub(crate) struct Disk {
 
 impl Disk {
     pub(crate) fn mount() -> Result<Self, String> {
+        Self::with_size(SIZE)
+    }
+
+    /// With zero, the file system has no limit, and reports no size.
+    pub(crate) fn with_size(bytes: u64) -> Result<Self, String> {
         let place = TempDir::with_prefix("rq-disk-").map_err(|error| error.to_string())?;
         let output = Command::new("mount")
-            .args(["-t", "tmpfs", "-o", &format!("size={SIZE}"), "tmpfs"])
+            .args(["-t", "tmpfs", "-o", &format!("size={bytes}"), "tmpfs"])
             .arg(place.path())
             .output()
             .map_err(|error| format!("mount: {error}"))?;
@@ -137,7 +142,7 @@ impl Disk {
         }
     }
 
-    fn release(&self) {
+    pub(crate) fn release(&self) {
         fs::remove_file(self.filler()).unwrap();
     }
 

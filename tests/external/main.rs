@@ -45,6 +45,7 @@ mod rclone;
 mod watched_volumes;
 
 mod cron_backups;
+mod crowded_disk;
 
 /// A working directory for command lines.
 #[path = "../e2e/desk.rs"]
@@ -165,6 +166,7 @@ fn main() -> ExitCode {
         chinook::suites(),
         sql_equal::suites(),
         full_disk::suites(),
+        crowded_disk::suites(),
         full_btrfs::suites(),
         full_cluster::suites(),
         full_runbook::suites(),

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
     thread::{self, JoinHandle},
@@ -14,6 +14,7 @@ use rq_cdc::{Batch, Config as PushConfig, SendOutcome, Sender};
 use rq_http::{NodeSlot, ServiceStatus};
 use rq_node::{Node, Recorded};
 use rq_security::{Credentials, Users};
+use rq_sync::lock;
 use serde_json::json;
 use tokio::{runtime::Handle, sync::watch};
 
@@ -64,7 +65,8 @@ impl CdcThread {
         let (stop, stopping) = watch::channel(false);
         let waiting = Arc::new(AtomicU64::new(0));
         let progress = JobProgress::default();
-        show(slot, &sender, node, &waiting, progress.clone());
+        let last_gap = Arc::default();
+        show(slot, &sender, node, &waiting, progress.clone(), Arc::clone(&last_gap));
         let push = CdcSender {
             node: node.clone(),
             sender,
@@ -75,6 +77,7 @@ impl CdcThread {
             runtime: Handle::current(),
             waiting,
             progress,
+            last_gap,
         };
         let thread = thread::Builder::new().name("rq-changes".to_owned()).spawn(move || push.run());
         let thread = thread.map_err(|error| format!("failed to create CDC Service: {error}"))?;
@@ -95,6 +98,7 @@ fn show(
     node: &Node,
     waiting: &Arc<AtomicU64>,
     progress: JobProgress,
+    last_gap: Arc<Mutex<Option<Instant>>>,
 ) {
     let (sender, node, waiting) = (Arc::clone(sender), node.clone(), Arc::clone(waiting));
     slot.show_changes(move || {
@@ -112,6 +116,9 @@ fn show(
         }
         if let Some(seconds) = progress.stalled_seconds() {
             status["stalled_seconds"] = json!(seconds);
+        }
+        if let Some(time) = *lock(&last_gap) {
+            status["seconds_since_gap"] = json!(time.elapsed().as_secs());
         }
         ServiceStatus {
             status,
@@ -138,6 +145,8 @@ struct CdcSender {
     /// Entries that were read and are not delivered.
     waiting: Arc<AtomicU64>,
     progress: JobProgress,
+    /// When this node last skipped changes that it could not deliver.
+    last_gap: Arc<Mutex<Option<Instant>>>,
 }
 
 impl CdcSender {
@@ -192,11 +201,13 @@ impl CdcSender {
             let is_empty = batch.entries() == 0;
             let _delivery = self.progress.begin();
             let sending = self.sender.send(batch, || self.is_wanted());
-            let is_interrupted =
-                !is_empty && self.runtime.block_on(sending) == SendOutcome::Interrupted;
+            let outcome = if is_empty { None } else { Some(self.runtime.block_on(sending)) };
+            if outcome == Some(SendOutcome::Dropped) {
+                *lock(&self.last_gap) = Some(Instant::now());
+            }
             self.waiting.store(0, Ordering::Relaxed);
             // A leader that was partitioned away cannot know which changes the other nodes have.
-            if is_interrupted || is_empty && !self.is_wanted() {
+            if outcome == Some(SendOutcome::Interrupted) || is_empty && !self.is_wanted() {
                 return;
             }
             self.node.record_changes_delivered(last);
@@ -247,6 +258,7 @@ impl CdcSender {
     fn report_gap(&self, gap: Option<(u64, String)>) {
         let Some((index, reason)) = gap else { return };
         self.sender.counts.gaps.fetch_add(1, Ordering::Relaxed);
+        *lock(&self.last_gap) = Some(Instant::now());
         tracing::error!(
             component = "cdc-service",
             "changes are missing up to entry {index}, and cannot be sent: {reason}"

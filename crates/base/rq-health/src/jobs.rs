@@ -1,10 +1,13 @@
-//! The background jobs of a node, and the report that one of them is stalled.
+//! The background jobs of a node, and the reports that one is stalled or has lost changes.
 //!
 //! The node decides whether a job is stalled, by the rule of `rq_blob::JobProgress`.
 
 use serde_json::Value;
 
-use crate::{Impairment, ImpairmentKind};
+use crate::{Check, Impairment, ImpairmentKind, Problem, Severity};
+
+/// For how many minutes a gap in the delivered changes is reported.
+const GAP_WARNING_MINUTES: u64 = 10;
 
 /// A job that protects or delivers data.
 #[derive(Debug)]
@@ -87,11 +90,33 @@ pub(crate) fn stalls(status: &Value) -> impl Iterator<Item = Impairment> {
     })
 }
 
+/// Reports that node `id`, which has this `/status`, has recently skipped changes.
+pub(crate) fn recent_gap(id: &str, status: &Value) -> Option<Problem> {
+    let seconds = status["cdc"]["seconds_since_gap"].as_u64()?;
+    if seconds >= GAP_WARNING_MINUTES * 60 {
+        return None;
+    }
+    let what = format!(
+        "node {id} has left a gap in the changes for the webhook within the last \
+         {GAP_WARNING_MINUTES} minutes"
+    );
+    let advice = "have the consumer read the tables again; the node's log names the cause";
+    Some(Problem::new(what, advice).rated(Check::Health, Severity::Warning))
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_gap_is_reported_for_ten_minutes() {
+        for (seconds, is_reported) in [(None, false), (Some(599), true), (Some(600), false)] {
+            let status = json!({ "cdc": { "seconds_since_gap": seconds } });
+            assert_eq!(recent_gap("1", &status).is_some(), is_reported, "{seconds:?}");
+        }
+    }
 
     #[test]
     fn a_stall_is_reported_unless_an_error_explains_it() {

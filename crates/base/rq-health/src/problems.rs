@@ -11,7 +11,7 @@ use crate::{
     cluster::{Cluster, Member, Votes},
     drains,
     history::{History, LogPosition},
-    latency, mounts,
+    jobs, latency, mounts,
     older_nodes::archive_owner,
     remedies, settings, unreachable,
 };
@@ -211,6 +211,7 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
         .filter(|report| !is_reported_elsewhere(report))
         .map(describe)
         .collect();
+    problems.extend(jobs::recent_gap(id, &state.document));
     for DiskUser { name, bytes, remedy, .. } in &state.disk.users {
         let what = format!("node {id} uses {} of its disk for {name}", friendly_bytes(*bytes));
         problems.push(Problem::new(what, remedy).rated(Check::Disk, Severity::Warning));

@@ -61,6 +61,7 @@ pub trait Files: Debug + Send + Sync {
     /// Makes creations, renames and removals in a directory durable.
     fn sync_directory(&self, path: &Path) -> io::Result<()>;
     /// Returns the bytes an unprivileged process may still write to the file system of `path`.
+    /// Fails if the file system reports no size.
     fn free_space(&self, path: &Path) -> io::Result<u64>;
     /// Returns the size of the file system of `path` in bytes.
     fn total_space(&self, _path: &Path) -> io::Result<u64> {
@@ -136,14 +137,20 @@ impl Files for RealFiles {
     }
 
     fn free_space(&self, path: &Path) -> io::Result<u64> {
-        let statistics = rustix::fs::statvfs(path)?;
+        let statistics = statistics_of(path)?;
         Ok(statistics.f_bavail.saturating_mul(statistics.f_frsize))
     }
 
     fn total_space(&self, path: &Path) -> io::Result<u64> {
-        let statistics = rustix::fs::statvfs(path)?;
+        let statistics = statistics_of(path)?;
         Ok(statistics.f_blocks.saturating_mul(statistics.f_frsize))
     }
+}
+
+/// Fails for a file system without a size, such as ramfs, which always reports no free blocks.
+fn statistics_of(path: &Path) -> io::Result<rustix::fs::StatVfs> {
+    let statistics = rustix::fs::statvfs(path)?;
+    if statistics.f_blocks == 0 { Err(io::ErrorKind::Unsupported.into()) } else { Ok(statistics) }
 }
 
 impl File for fs::File {

@@ -164,8 +164,9 @@ impl Database for PlainFile {
     }
 
     fn has_space_for(&self, bytes: u64) -> bool {
-        let free = rustix::fs::statvfs(&self.scratch)
-            .map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        // A file system without a size, such as ramfs, always reports no free blocks.
+        let disk = rustix::fs::statvfs(&self.scratch).ok().filter(|disk| disk.f_blocks > 0);
+        let free = disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
         free.unwrap_or(u64::MAX) >= bytes + self.reserve_for(bytes).unwrap_or(0)
     }
 

@@ -5,12 +5,12 @@
 //!
 //! - The index is created without copy-on-write. It is never durable, so it needs no checksums.
 //! - Before Linux 6.17 that flag does not help a mapping, and another program may have created the
-//!   index. So a thread that gets SIGBUS on a full disk waits for space, as a write does.
+//!   index. So a thread that gets SIGBUS on a full disk or quota waits for space, as a write does.
 
 #![expect(unsafe_code, reason = "sets a flag of a file, and handles a signal")]
 
 use std::{
-    ffi::{CString, c_int, c_void},
+    ffi::{CStr, CString, c_int, c_void},
     mem,
     os::{fd::BorrowedFd, unix::ffi::OsStrExt as _},
     path::Path,
@@ -22,13 +22,21 @@ use std::{
     time::Duration,
 };
 
-use rustix::fs::{IFlags, ftruncate, ioctl_getflags, ioctl_setflags, statvfs};
+use rustix::{
+    fs::{
+        FallocateFlags, IFlags, Mode, OFlags, fallocate, ftruncate, ioctl_getflags, ioctl_setflags,
+        open, statvfs,
+    },
+    io::Errno,
+};
 
 /// The first connection to a database truncates the index to this length, under an exclusive lock.
 const RESET_LENGTH: libc::off_t = 3;
 
 /// A disk with less free space than this explains a SIGBUS. btrfs never hands out its last blocks.
 const FULL_DISK_BYTES: u64 = 8 << 20;
+/// A quota that refuses this much explains a SIGBUS too. A page fault reserves far less.
+const FULL_QUOTA_BYTES: u64 = 1 << 20;
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Space may have been freed just after the fault, so a fault is repeated this often in any case.
 const UNEXPLAINED_FAULTS_MAX: u32 = 100;
@@ -64,10 +72,25 @@ pub fn survive_full_disk(directory: &Path) {
     unsafe { libc::sigaction(libc::SIGBUS, &raw const action, ptr::null_mut()) };
 }
 
+/// Whether the disk or the quota of a directory is used up. Only makes system calls.
+fn is_out_of_space(directory: &CStr) -> bool {
+    let is_disk_full = statvfs(directory).is_ok_and(|disk| {
+        disk.f_blocks > 0 && disk.f_bavail.saturating_mul(disk.f_frsize) < FULL_DISK_BYTES
+    });
+    if is_disk_full {
+        return true;
+    }
+
+    // `statvfs` does not show the quota of a btrfs subvolume, so try to fill a file without a name.
+    let probe = open(directory, OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty());
+    let allocated =
+        probe.and_then(|file| fallocate(file, FallocateFlags::empty(), 0, FULL_QUOTA_BYTES));
+    matches!(allocated, Err(Errno::DQUOT | Errno::NOSPC))
+}
+
 /// Returning from this handler repeats the access that has failed.
 extern "C" fn wait_for_space(signal: c_int, details: &libc::siginfo_t, _: *mut c_void) {
-    let disk = DIRECTORY.get().and_then(|directory| statvfs(directory.as_c_str()).ok());
-    if disk.is_some_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < FULL_DISK_BYTES) {
+    if DIRECTORY.get().is_some_and(|directory| is_out_of_space(directory)) {
         UNEXPLAINED_FAULTS.store(0, Ordering::Relaxed);
     }
     let faults = UNEXPLAINED_FAULTS.fetch_add(1, Ordering::Relaxed);

@@ -170,9 +170,9 @@ impl Preparer {
         self.spared_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Whether the file system reports space for this many bytes.
+    /// Whether the file system may have space for this many bytes.
     pub(super) fn has_space(&self, bytes: u64) -> bool {
-        self.available_bytes().is_some_and(|available| available >= bytes)
+        self.available_bytes().is_none_or(|available| available >= bytes)
     }
 
     /// The free space that the log may take, if the file system reports it.

@@ -16,7 +16,7 @@ use rq_sqlite::{
 use rq_sync::lock;
 
 use crate::{
-    OpenError,
+    Error, OpenError,
     base::{
         command::DiskLimit,
         environment::Environment,
@@ -271,7 +271,7 @@ impl Engine {
 
     /// Runs a checkpoint if that returns space to the file system. After VACUUM the database file shrinks only at a
     /// checkpoint, and the WAL may be too small for a regular one. On a nearly full disk the WAL is truncated too.
-    pub(crate) fn reclaim_space(&self, cap: u64) {
+    pub(crate) fn reclaim_space(&self, cap: u64, health: &Health) {
         let (checked_at, checked_bytes) = *lock(&self.reclaim_check);
         if checked_at.elapsed() < RECLAIM_INTERVAL {
             return;
@@ -295,9 +295,19 @@ impl Engine {
         let is_kept = self.wal_file_bytes() >= file_bytes;
         let was_kept = self.has_kept_wal.swap(is_kept, Ordering::Relaxed);
         let release = self.gauge.measure().wal_release(file_bytes);
-        if is_kept && was_kept && release == WalRelease::CancelReads {
+        let is_in_the_way = is_kept && was_kept && release == WalRelease::CancelReads;
+        if is_in_the_way && !self.spares_backup(health) {
             self.cancel_reads_for_space();
         }
+    }
+
+    /// Whether a backup may keep the WAL although the node is short of space. No write is refused
+    /// for that, because the WAL counts as free, and an entry that needs the space empties the WAL.
+    fn spares_backup(&self, health: &Health) -> bool {
+        let writes_wait = matches!(health.check_writable(), Err(Error::DiskFull { .. }));
+        // The hosts of directories hold their writes back until the space is really free.
+        let stores_directories = self.gauge.last().directory_reserve > 0;
+        self.gauge.has_limited_reader() && !writes_wait && !stores_directories
     }
 
     /// Empties the WAL at the cost of the reads that use it. If another process keeps the WAL, its

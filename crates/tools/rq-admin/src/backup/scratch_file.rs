@@ -16,6 +16,8 @@ impl ScratchFile {
     pub(crate) fn new() -> Self {
         let file = super::leftovers::temporary_file();
         let disk = file.as_ref().ok().and_then(|file| rustix::fs::fstatvfs(file).ok());
+        // A file system without a size, such as ramfs, always reports no free blocks.
+        let disk = disk.filter(|disk| disk.f_blocks > 0);
         let capacity =
             disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize) / 2);
         Self { file, capacity }

@@ -4,14 +4,14 @@ use std::{
     io,
     path::{Path, PathBuf},
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
 };
 
 use rq_storage::Files;
 
-use super::policy::{Disk, RELEASE_BYTES_MIN, Upload};
+use super::policy::{Disk, RELEASE_BYTES_MIN, Upload, is_shared_disk};
 
 /// The value of a size that could not be measured.
 const UNKNOWN: u64 = u64::MAX;
@@ -29,6 +29,8 @@ pub(crate) struct DiskGauge {
     database_bytes: AtomicU64,
     history_bytes: AtomicU64,
     is_wal_held: AtomicBool,
+    /// Each reader that has its own limit for the WAL holds a clone.
+    limited_readers: Arc<()>,
 }
 
 impl DiskGauge {
@@ -43,6 +45,7 @@ impl DiskGauge {
             database_bytes: AtomicU64::new(0),
             history_bytes: AtomicU64::new(0),
             is_wal_held: AtomicBool::new(false),
+            limited_readers: Arc::default(),
         })
     }
 
@@ -140,24 +143,35 @@ impl DiskGauge {
         self.is_wal_held.store(is_held, Relaxed);
     }
 
+    /// Records a reader, such as a backup, that is cancelled at its own limit for the WAL. The
+    /// reader counts until the result is dropped.
+    pub(crate) fn add_limited_reader(&self) -> Arc<()> {
+        Arc::clone(&self.limited_readers)
+    }
+
+    pub(crate) fn has_limited_reader(&self) -> bool {
+        Arc::strong_count(&self.limited_readers) > 1
+    }
+
     /// Begins to watch an upload. The result is called before each part, with the upload's
     /// directory, the bytes written so far, and the size of the part. It may block.
     pub(crate) fn guard_upload(
         self: &Arc<Self>,
     ) -> impl Fn(&Path, u64, u64) -> io::Result<()> + use<> {
-        let (gauge, start) = (Arc::clone(self), self.measure());
-        let most_free = AtomicU64::new(start.free);
+        let gauge = Arc::clone(self);
+        let most_free = AtomicU64::new(self.measure().free);
+        let was_shared = OnceLock::new();
         move |directory, written, next| {
             // The node's own writes continue, so its free space is measured on both sides.
             let before = gauge.now().free;
             let there = gauge.files.free_space(directory).ok();
             let disk = gauge.measure();
-            let range = before.min(disk.free)..=before.max(disk.free);
-            let reports_same_space = there.is_some_and(|free| range.contains(&free));
+            let is_shared = there.is_some_and(|free| is_shared_disk(free, [before, disk.free]));
 
+            // As another disk fills up, its free space may pass that of the node.
+            let is_guarded = *was_shared.get_or_init(|| is_shared) && is_shared;
             let most_free = most_free.fetch_max(disk.free, Relaxed).max(disk.free);
-            let upload = Upload { start, most_free, written, next, reports_same_space };
-            if disk.admit_upload(upload).is_ok() {
+            if !is_guarded || disk.admit_upload(Upload { most_free, written, next }).is_ok() {
                 return Ok(());
             }
             let message = "not enough free disk space: the upload would take the node below \

@@ -17,8 +17,11 @@ const BACKUP_WAL_GROWTH_MIN: u64 = 1 << 20;
 
 /// An upload stops at most this far above the limit.
 const UPLOAD_MARGIN_BYTES_MAX: u64 = 32 << 20;
-/// A smaller upload cannot be told from the other causes of a fall in the free space.
-const OBSERVABLE_UPLOAD_BYTES: u64 = 4 << 20;
+/// Two directories share a disk if their free space differs by at most this, or by one percent.
+const SHARED_DISK_TOLERANCE_BYTES: u64 = 4 << 20;
+
+/// The free space that a short queue of change records leaves, so that a purge in batches can run.
+const PURGE_BYTES_MIN: u64 = 8 << 20;
 
 /// The state of a node's disk, in bytes.
 #[derive(Clone, Copy, Debug, Default)]
@@ -89,17 +92,13 @@ pub(crate) enum WalRelease {
     CancelReads,
 }
 
-/// An upload to a directory, before its next part is written.
+/// An upload to a directory on the node's disk, before its next part is written.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Upload {
-    /// The node's disk when the upload began.
-    pub(crate) start: Disk,
-    /// The most free space that the node has had since.
+    /// The most free space that the node has had since the upload began.
     pub(crate) most_free: u64,
     pub(crate) written: u64,
     pub(crate) next: u64,
-    /// Whether the directory reports the same free space as the data directory, to the byte.
-    pub(crate) reports_same_space: bool,
 }
 
 /// The change record of an entry, before it is written.
@@ -142,22 +141,11 @@ impl Disk {
         if free < shortage.required() { Err(shortage) } else { Ok(()) }
     }
 
-    /// Checks that the next part of an upload leaves the node above its limit, or goes to another disk.
+    /// Checks that the next part of an upload leaves the node above its limit.
     pub(crate) fn admit_upload(self, upload: Upload) -> Result<(), SpaceShortage> {
-        let Upload { start, most_free, written, next, reports_same_space } = upload;
-        let beside_database =
-            |disk: Self| disk.free.saturating_add(disk.wal).saturating_add(disk.history);
-        let fall = beside_database(start).saturating_sub(beside_database(self));
-
-        // Device numbers prove nothing, because subvolumes and datasets share a disk.
-        let free = if reports_same_space {
-            // btrfs and ZFS report new data only seconds later.
-            self.free.min(most_free.saturating_sub(written))
-        } else if written >= OBSERVABLE_UPLOAD_BYTES && fall >= written / 2 {
-            self.free
-        } else {
-            return Ok(());
-        };
+        let Upload { most_free, written, next } = upload;
+        // btrfs and ZFS report new data only seconds later.
+        let free = self.free.min(most_free.saturating_sub(written));
 
         // A large upload leaves some space to the writes that arrive while it is removed again.
         let margin = (written.saturating_add(next) / 4).min(UPLOAD_MARGIN_BYTES_MAX);
@@ -231,13 +219,24 @@ impl Disk {
             return false;
         }
         // A long queue grows until writes are refused, but leaves half of the limit to a purge.
-        let kept = (self.growth_floor() / 2).max(self.free / 3);
+        // A shorter one is not the cause of the shortage, and leaves only what a purge must have.
+        let half_limit = self.growth_floor() / 2;
+        let for_purge =
+            if queue > half_limit { half_limit } else { half_limit.min(PURGE_BYTES_MIN) };
+        let kept = for_purge.max(self.free / 3);
         self.free.saturating_sub(record.bytes) >= kept && queue <= queue_max.max(self.free)
     }
 
     fn growth_floor(self) -> u64 {
         self.limit.max(GROWTH_BYTES_MIN)
     }
+}
+
+/// Whether a directory with `free` bytes is on the node's disk, whose free space was measured just
+/// before and just after. Device numbers prove nothing, because subvolumes and datasets share a disk.
+pub(crate) fn is_shared_disk(free: u64, [before, after]: [u64; 2]) -> bool {
+    let nearest = free.clamp(before.min(after), before.max(after));
+    free.abs_diff(nearest) <= SHARED_DISK_TOLERANCE_BYTES.max(free / 100)
 }
 
 /// The space that a load needs on a member. Its chunks may be in the log, and beside the database.
@@ -293,20 +292,29 @@ mod tests {
     }
 
     #[test]
-    fn an_upload_stops_only_if_the_free_space_falls_with_it() {
-        for (what, now, written, reports_same_space, continues) in [
-            ("the same disk", disk(150, 0, 0), 50, true, true),
-            ("the same disk near its limit", disk(90, 0, 0), 110, true, false),
-            ("a disk that reports late", disk(200, 0, 0), 110, true, false),
-            ("an image on the same disk", disk(90, 0, 0), 110, false, false),
-            ("a small file near the limit", disk(66, 0, 0), 0, true, true),
-            ("another disk", disk(200, 0, 0), 1000, false, true),
-            ("another disk, while the WAL grows", disk(80, 120, 0), 100, false, true),
+    fn an_upload_stops_before_the_limit() {
+        for (what, free, written, continues) in [
+            ("far from the limit", 150, 50, true),
+            ("near the limit", 90, 110, false),
+            ("a disk that reports late", 200, 110, false),
+            ("a small file near the limit", 66, 0, true),
         ] {
-            let (start, written) = (disk(200, 0, 0), written * MIB);
-            let upload =
-                Upload { start, most_free: start.free, written, next: MIB, reports_same_space };
-            assert_eq!(now.admit_upload(upload).is_ok(), continues, "{what}");
+            let upload = Upload { most_free: 200 * MIB, written: written * MIB, next: MIB };
+            assert_eq!(disk(free, 0, 0).admit_upload(upload).is_ok(), continues, "{what}");
+        }
+    }
+
+    #[test]
+    fn a_shared_disk_shows_about_the_same_free_space() {
+        for (what, free, own, is_shared) in [
+            ("a subvolume", 100, [100, 100], true),
+            ("a dataset that rounds differently", 98, [100, 100], true),
+            ("a large pool", 50_200, [50_000, 50_000], true),
+            ("a disk that another program is filling", 150, [200, 100], true),
+            ("a smaller disk", 90, [100, 100], false),
+            ("a larger disk", 1000, [60, 40], false),
+        ] {
+            assert_eq!(is_shared_disk(free * MIB, own.map(|size| size * MIB)), is_shared, "{what}");
         }
     }
 
@@ -316,6 +324,8 @@ mod tests {
             ("a long queue above the limit", 65, 2, 500, false, true),
             ("a long queue during a purge", 33, 2, 500, false, false),
             ("a short queue during a purge", 20, 2, 1, false, true),
+            ("a queue below half of the limit, on a disk that others fill", 25, 1, 20, false, true),
+            ("a queue that would leave nothing to a purge", 8, 1, 12, false, false),
             ("a large record", 78, 43, 0, false, true),
             ("a large record whose entry has failed", 78, 43, 0, true, false),
             ("a queue beyond its limit", 3000, 2, 2000, false, true),

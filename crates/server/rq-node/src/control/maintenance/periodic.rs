@@ -99,7 +99,7 @@ impl CheckpointTask {
         let due = self.health.gauge.last().checkpoint_threshold();
         self.parts.checkpoint_if_due(self.limits.wal_bytes_max, due);
         let wal_growth_max = self.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
-        self.parts.reclaim_space(wal_growth_max);
+        self.parts.reclaim_space(wal_growth_max, &self.health);
         self.parts.truncate_if_requested(wal_growth_max);
         self.parts.close_idle_readers();
     }

@@ -106,7 +106,9 @@ impl DatabaseCopier {
     ) -> impl Future<Output = ()> + use<> {
         let wal = self.wal.clone();
         let limit = self.space.gauge.now().wal_limit_of_backup(wal.bytes(), self.wal_bytes_max);
+        let registration = self.space.gauge.add_limited_reader();
         async move {
+            let _registration = registration;
             while reader.is_open() && wal.bytes() <= limit {
                 tokio::time::sleep(WAL_POLL_INTERVAL).await;
             }

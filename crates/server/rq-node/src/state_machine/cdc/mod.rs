@@ -236,10 +236,18 @@ impl Changes {
         self.warn_on_failure(state, written);
     }
 
-    /// The size of the files whose records wait for their delivery.
+    /// The size of the records that wait for their delivery.
     pub(crate) fn undelivered_bytes(&self) -> u64 {
-        let state = lock(&self.state);
-        state.store.as_ref().map_or(0, |store| store.bytes_after(self.last_unneeded(&state)))
+        self.count_undelivered(&mut lock(&self.state))
+    }
+
+    fn count_undelivered(&self, state: &mut RecorderState) -> u64 {
+        match &mut state.store {
+            Some(store) if self.recording.keeps_undelivered => {
+                store.undelivered_bytes(state.delivered.unwrap_or(0))
+            }
+            _ => 0,
+        }
     }
 
     /// Removes the records that the disk cannot afford, also while no entries are applied.
@@ -250,13 +258,9 @@ impl Changes {
         }
     }
 
-    /// The last entry whose records no delivery needs.
-    fn last_unneeded(&self, state: &RecorderState) -> u64 {
-        if self.recording.keeps_undelivered { state.delivered.unwrap_or(0) } else { u64::MAX }
-    }
-
     fn remove_unneeded(&self, state: &mut RecorderState, disk: Disk) -> io::Result<()> {
-        let last_unneeded = self.last_unneeded(state);
+        let last_unneeded =
+            if self.recording.keeps_undelivered { state.delivered.unwrap_or(0) } else { u64::MAX };
         let Some(store) = state.store.as_mut() else { return Ok(()) };
         let allowance = disk.record_allowance(store.bytes());
         // Only whole files can be removed.
@@ -414,7 +418,7 @@ impl ChangeListener for Changes {
         let state = &mut *lock(&self.state);
         // If the gap before this entry could not be written, a record here would hide that changes are missing.
         let has_failed = state.has_failed;
-        let last_unneeded = self.last_unneeded(state);
+        let undelivered = self.count_undelivered(state);
         let Some(store) = state.store.as_mut() else { return };
 
         // A process that was killed during this entry may have left its record.
@@ -426,7 +430,7 @@ impl ChangeListener for Changes {
         {
             let record = Record {
                 bytes: payload.len() as u64,
-                undelivered: store.bytes_after(last_unneeded),
+                undelivered,
                 is_repeated: state.last_attempt == Some((entry.index, true)),
             };
             state.last_attempt = Some((entry.index, false));
@@ -729,6 +733,11 @@ mod tests {
         });
         assert_eq!(Vec::from_iter(reasons), [vec![100_000; 30], vec![NO_SPACE.len()]].concat());
 
+        // Only the undelivered part of a file counts.
+        for delivered in [1, 2, 29] {
+            changes.record_delivered(delivered);
+            assert_eq!(changes.undelivered_bytes() / 100_000, 30 - delivered);
+        }
         changes.record_delivered(30);
         changes.release_space();
         assert!(lock(&changes.state).store.as_ref().unwrap().bytes() < 1_200_000);

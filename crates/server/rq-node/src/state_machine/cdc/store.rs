@@ -50,6 +50,14 @@ struct Segment {
     end: u64,
     /// Whether records at the end of the segment are lost.
     is_truncated: bool,
+    /// The offset up to which the records are known to be delivered.
+    delivered_end: u64,
+}
+
+impl Segment {
+    fn new(after: u64, path: PathBuf, file: Arc<dyn File>, end: u64) -> Self {
+        Self { after, path, file, end, is_truncated: false, delivered_end: 0 }
+    }
 }
 
 /// A reader's position.
@@ -99,7 +107,7 @@ impl Store {
                 }
                 let file = files.open(&entry.path)?;
                 let (path, end) = (entry.path, file.length()?);
-                segments.push_back(Segment { after, path, end, file, is_truncated: false });
+                segments.push_back(Segment::new(after, path, file, end));
             }
         } else {
             files.create_directory(&directory)?;
@@ -142,7 +150,7 @@ impl Store {
         let end = self.segments.back().map_or(0, |segment| segment.end);
         let path = self.directory.join(file_name(after, end));
         let file = self.files.create(&path)?;
-        self.segments.push_back(Segment { after, path, file, end: 0, is_truncated: false });
+        self.segments.push_back(Segment::new(after, path, file, 0));
         self.last = None;
         self.visible = 0;
         Ok(())
@@ -212,16 +220,21 @@ impl Store {
         Ok(())
     }
 
-    /// The size of the files that may hold an entry after `index`.
-    pub(super) fn bytes_after(&self, index: u64) -> u64 {
-        let (mut bytes, mut last_entry) = (0, self.last());
-        for segment in self.segments.iter().rev() {
-            if last_entry > Some(index) {
-                bytes += segment.end;
-            }
-            last_entry = Some(segment.after);
+    /// The size of the records after entry `delivered`, which must not fall between two calls.
+    pub(super) fn undelivered_bytes(&mut self, delivered: u64) -> u64 {
+        let first = self.segments.iter().rposition(|segment| segment.after <= delivered);
+        let first = first.unwrap_or_default();
+        let bytes: u64 = self.segments.range(first..).map(|segment| segment.end).sum();
+        let Some(segment) = self.segments.get_mut(first) else { return 0 };
+
+        // Only this file can hold both kinds of records. Continue where the last call has stopped.
+        while segment.delivered_end < segment.end
+            && let Ok(header) = read_header(segment, segment.delivered_end)
+            && header.index <= delivered
+        {
+            segment.delivered_end += HEADER_BYTES as u64 + u64::from(header.length);
         }
-        bytes
+        bytes - segment.delivered_end.min(segment.end)
     }
 
     /// The total size of the records in bytes.
@@ -254,6 +267,7 @@ impl Store {
         {
             segment.file.set_length(offset)?;
             segment.end = offset;
+            segment.delivered_end = segment.delivered_end.min(offset);
         }
         Ok(())
     }
@@ -343,25 +357,44 @@ fn read_admitted(
     offset: u64,
     admit: &mut dyn FnMut(usize) -> bool,
 ) -> io::Result<(u64, Vec<u8>)> {
-    let torn = || io::Error::new(io::ErrorKind::InvalidData, "a change record is corrupt");
-    let mut header = [0; HEADER_BYTES];
-    read_exact(&*segment.file, &mut header, offset)?;
-    let (checksum, rest) = header.split_first_chunk::<4>().ok_or_else(torn)?;
-    let (length, index) = rest.split_first_chunk::<4>().ok_or_else(torn)?;
-    let length = u32::from_le_bytes(*length);
-    if length > PAYLOAD_BYTES_MAX || u64::from(length) > segment.end.saturating_sub(offset) {
-        return Err(torn());
-    }
+    let Header { checksum, length, index } = read_header(segment, offset)?;
     if !admit(length as usize) {
         return Err(io::ErrorKind::WouldBlock.into());
     }
     let mut payload = vec![0; length as usize];
     read_exact(&*segment.file, &mut payload, offset + HEADER_BYTES as u64)?;
-    if crc32c::crc32c_append(crc32c::crc32c(rest), &payload) != u32::from_le_bytes(*checksum) {
-        return Err(torn());
+
+    let covered = [&length.to_le_bytes()[..], &index.to_le_bytes(), &payload];
+    if covered.into_iter().fold(0, crc32c::crc32c_append) != checksum {
+        return Err(corrupt_record());
     }
-    let index = index.first_chunk().ok_or_else(torn)?;
-    Ok((u64::from_le_bytes(*index), payload))
+    Ok((index, payload))
+}
+
+/// The fields before the payload of a record.
+struct Header {
+    checksum: u32,
+    length: u32,
+    index: u64,
+}
+
+fn read_header(segment: &Segment, offset: u64) -> io::Result<Header> {
+    let mut bytes = [0; HEADER_BYTES];
+    read_exact(&*segment.file, &mut bytes, offset)?;
+    let (checksum, rest) = bytes.split_first_chunk().ok_or_else(corrupt_record)?;
+    let (length, rest) = rest.split_first_chunk().ok_or_else(corrupt_record)?;
+    let index = rest.first_chunk().ok_or_else(corrupt_record)?;
+
+    let length = u32::from_le_bytes(*length);
+    if length > PAYLOAD_BYTES_MAX || u64::from(length) > segment.end.saturating_sub(offset) {
+        return Err(corrupt_record());
+    }
+    let checksum = u32::from_le_bytes(*checksum);
+    Ok(Header { checksum, length, index: u64::from_le_bytes(*index) })
+}
+
+fn corrupt_record() -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, "a change record is corrupt")
 }
 
 fn read_exact(file: &dyn File, mut buffer: &mut [u8], mut offset: u64) -> io::Result<()> {

@@ -101,7 +101,9 @@ impl UndoDirectory {
         let existing =
             existing.filter(|ancestor| ancestor.is_dir()).ok_or(io::ErrorKind::NotADirectory)?;
         access(existing, Access::WRITE_OK | Access::EXEC_OK)?;
-        Ok(statvfs(existing).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize)))
+        // A file system without a size, such as ramfs, always reports no free blocks.
+        let disk = statvfs(existing).ok().filter(|disk| disk.f_blocks > 0);
+        Ok(disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize)))
     }
 
     /// The name of the temporary directory is predictable, so another user may have taken it.
