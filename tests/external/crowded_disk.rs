@@ -65,6 +65,10 @@ fn purge_without_webhook() {
     node.restart();
     disk.fill(20 * MIB);
 
+    // Small deletions let the queue grow as far as it may.
+    for last in (100..=30_000).step_by(100) {
+        node.execute(&json!([["DELETE FROM t WHERE id <= ?", last]]).to_string());
+    }
     let mut desk = Desk::new();
     desk.connect(&node);
     desk.ok("rqctl batch --yes --confirm t 'DELETE FROM t WHERE id > 0'; rqctl shrink --yes");
@@ -110,7 +114,7 @@ fn backup_beside_write() {
         node.get("/debug/vars").json()["store"]["num_backups"] == 1
     });
 
-    // The node looks at its WAL every second, and would cancel the backup at the second time.
+    // The node checks its WAL every second, and cancels other reads at the second check.
     for _ in 0..5 {
         disk.fill(62 * MIB);
         thread::sleep(Duration::from_secs(1));
@@ -132,10 +136,12 @@ fn disk_without_size() {
     fs::create_dir(&home).unwrap();
     let output = desk.ok(&format!(
         "cd {}; export HOME=$PWD TMPDIR=$PWD
-        rqctl status; rqctl backup create backup.sqlite; rqctl restore run backup.sqlite --confirm 1
+        rqctl status; rqctl backup create backup.sqlite
+        rqctl restore run backup.sqlite --confirm {}
         sqlite3 plain.db 'PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT randomblob(9000000)'
         rqctl archive watch plain.db archive --once",
-        home.display()
+        home.display(),
+        node.get("/status").json()["store"]["cluster_id"].as_str().unwrap()
     ));
     assert!(output.contains("All is well") && !output.contains("space"), "{output}");
     assert_eq!(node.value("SELECT count(*) FROM t"), 1001);
