@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::process::{Pid, Signal, getpgid};
+use rustix::process::Signal;
 
 use crate::mount::{children_of, signal_process};
 
@@ -130,7 +130,6 @@ impl Drop for Process {
 ///
 /// That group is the test's own, so that Ctrl-C on `cargo test` leaves no program behind.
 pub(crate) fn signal_job(leader: u32, signal: Signal) {
-    let group_of = |process: u32| getpgid(Pid::from_raw(process.cast_signed())).ok();
     let mut members = vec![leader];
     if [Signal::INT, Signal::HUP].contains(&signal) {
         let mut unvisited = vec![leader];
@@ -144,6 +143,12 @@ pub(crate) fn signal_job(leader: u32, signal: Signal) {
     for member in members {
         signal_process(member, signal);
     }
+}
+
+/// The process group of a process. `getpgid` cannot name one outside of the PID namespace.
+fn group_of(process: u32) -> Option<String> {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
+    stat.rsplit_once(") ")?.1.split(' ').nth(2).map(str::to_owned)
 }
 
 fn collect(stream: impl Read + Send + 'static, lines: Arc<Mutex<Vec<String>>>) -> JoinHandle<()> {
