@@ -79,7 +79,14 @@ impl ConfigFile {
     ) -> Result<Self, Vec<(usize, String)>> {
         let syntax = |error: toml::de::Error| {
             let offset = error.span().map_or(0, |span| span.start);
-            vec![(offset, format!("invalid TOML: {}", error.message().trim_end()))]
+            let mut problem = format!("invalid TOML: {}", error.message().trim_end());
+            // Text that was copied from a web page may have such spaces, which look like any other.
+            let line =
+                text.lines().nth(text.bytes().take(offset).filter(|byte| *byte == b'\n').count());
+            if line.is_some_and(|line| line.contains('\u{a0}')) {
+                problem.push_str("; replace the non-breaking spaces in this line with plain ones");
+            }
+            vec![(offset, problem)]
         };
         let spanned = DeTable::parse(text).map_err(syntax)?;
         let table: toml::Table = toml::from_str(text).map_err(syntax)?;

@@ -62,7 +62,7 @@ impl HostPort {
 
     /// Says what keeps the address from being bound or dialed on any machine.
     pub(crate) fn defect(&self) -> Option<&'static str> {
-        if !self.port.is_empty() && self.port.parse::<u16>().is_err() {
+        if self.port.parse::<u16>().is_err() {
             return Some("its port is not a number from 0 to 65535");
         }
         let is_allowed =
@@ -71,25 +71,43 @@ impl HostPort {
             return Some("its host contains a space or a punctuation mark");
         }
 
-        // No name consists of numbers alone.
+        if self.has_malformed_host() {
+            return Some("its host is neither a name nor an IP address");
+        }
+        None
+    }
+
+    fn has_malformed_host(&self) -> bool {
+        if self.host.contains(':') {
+            let without_zone = self.host.split('%').next().unwrap_or_default();
+            return without_zone.parse::<Ipv6Addr>().is_err();
+        }
+
+        // No name consists of numbers alone, but the resolver accepts short forms such as `127.1`.
         let parts: Vec<_> = self.host.split('.').collect();
         let is_numeric = parts.iter().all(|part| part.parse::<u64>().is_ok());
         let exceeds_byte = parts.iter().any(|part| part.parse::<u8>().is_err());
-        if is_numeric && (parts.len() > 4 || parts.len() == 4 && exceeds_byte) {
-            return Some("its host is not a valid IP address");
-        }
-        None
+        let is_out_of_range = parts.len() > 4 || (parts.len() == 4 && exceeds_byte);
+        self.host.contains("..") || (is_numeric && is_out_of_range)
     }
 
     /// Whether binding one of the two addresses keeps the other from being bound.
     pub(crate) fn overlaps(&self, other: &Self) -> bool {
         let port = self.port.parse::<u16>().unwrap_or_default();
-        let covers = |wide: &Self, narrow: &Self| match wide.host.as_str() {
+        if port == 0 || other.port.parse() != Ok(port) {
+            return false;
+        }
+
+        let hosts = [self, other].map(|address| match address.host.as_str() {
+            "localhost" => "127.0.0.1",
+            host => host,
+        });
+        let covers = |wide: &str, narrow: &str| match wide {
             "" | "::" => true,
-            "0.0.0.0" => narrow.host.parse::<Ipv4Addr>().is_ok(),
-            host => host == narrow.host,
+            "0.0.0.0" => narrow.parse::<Ipv4Addr>().is_ok(),
+            _ => wide == narrow,
         };
-        port != 0 && other.port.parse() == Ok(port) && (covers(self, other) || covers(other, self))
+        covers(hosts[0], hosts[1]) || covers(hosts[1], hosts[0])
     }
 
     /// Whether only this machine can reach the address: the name localhost or a loopback address. Other names are not

@@ -38,21 +38,28 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
 
 /// Checks what can be known about the node's addresses without binding or resolving them.
 fn own_addresses(config: &Config) -> Result<(), String> {
-    for (flag, address) in [
-        ("http-addr", &config.http.bind),
-        ("raft-addr", &config.raft_bind),
-        ("raft-adv-addr", &config.raft_advertised),
+    // A node starts with any advertised address, but cannot join others that fail to reach it.
+    let joins = config.cluster.forming != Forming::Alone;
+    for (flag, address, is_needed) in [
+        ("http-addr", &config.http.bind, true),
+        ("raft-addr", &config.raft_bind, true),
+        ("raft-adv-addr", &config.raft_advertised, joins),
+        ("http-adv-addr", &config.http.advertised, false),
     ] {
-        if let Some(problem) = describe_defect(flag, address) {
-            return Err(problem);
+        match describe_defect(flag, address) {
+            Some(problem) if is_needed => return Err(problem),
+            Some(problem) => tracing::warn!("{problem}"),
+            None => {}
         }
     }
-    // The node itself never uses this address.
-    if let Some(problem) = describe_defect("http-adv-addr", &config.http.advertised) {
-        tracing::warn!("{problem}");
-    }
 
-    if config.http.bind.overlaps(&config.raft_bind) {
+    let http = &config.http.bind;
+    if http.as_str().starts_with('[') && !http.host().contains(':') {
+        return Err(format!(
+            "-http-addr: only an IPv6 address has brackets; remove them from {http}"
+        ));
+    }
+    if http.overlaps(&config.raft_bind) {
         let port = config.raft_bind.port();
         return Err(format!("-http-addr and -raft-addr both use port {port}; change one of them"));
     }
