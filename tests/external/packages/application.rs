@@ -1,4 +1,5 @@
-//! An application that inserts rows through the proxy all the time, and remembers what was acknowledged.
+//! An application that inserts rows through the proxy all the time, and remembers what was
+//! acknowledged.
 
 use std::{
     collections::BTreeSet,
@@ -109,8 +110,8 @@ impl Application {
         self.state().writes.iter().filter_map(|write| write.clone().err()).collect()
     }
 
-    /// Checks that each acknowledged write has its row, unless it was given up. No other ID can then have been reused.
-    /// Returns how many writes are missing.
+    /// Checks that each acknowledged write has its row, unless it was given up. No other ID can
+    /// then have been reused. Returns how many writes are missing.
     pub(super) fn check(&self, site: &Site) -> usize {
         self.wait_for_write();
         let writes = self.state().writes.clone();

@@ -1,5 +1,5 @@
-//! Two databases on the same hosts, set up from the guides. The runbooks are followed for the instance, as `rqctl runbook`
-//! prints them, while an application writes to each database.
+//! Two databases on the same hosts, set up from the guides. The runbooks are followed for the
+//! instance, as `rqctl runbook` prints them, while an application writes to each database.
 
 use std::cell::RefCell;
 
@@ -97,8 +97,8 @@ impl Scene {
         self.wait_until_well("prod");
     }
 
-    /// Follows a runbook for the instance: its commands, and its sentences on stopping and starting the applications.
-    /// `perform` runs each command, and also gets the heading above it.
+    /// Follows a runbook for the instance: its commands, and its sentences on stopping and starting
+    /// the applications. `perform` runs each command, and also gets the heading above it.
     fn follow(&self, runbook: &str, perform: impl Fn(&str, &str)) {
         let (has_succeeded, page) =
             self.site.attempt(&format!("rqctl runbook {runbook} --profile blog"));
@@ -136,7 +136,8 @@ impl Scene {
         ));
     }
 
-    /// Waits until the archive has the writes so far, and returns the number of the first that it may lack.
+    /// Waits until the archive has the writes so far, and returns the number of the first that it
+    /// may lack.
     fn archive_writes(&self) -> usize {
         self.blog.wait_for_write();
         let position = self.blog.position();

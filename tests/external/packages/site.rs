@@ -1,6 +1,8 @@
-//! The production setup: three machines with systemd, a bucket, a proxy, and an operator's workstation.
+//! The production setup: three machines with systemd, a bucket, a proxy, and an operator's
+//! workstation.
 //!
-//! The workstation and the bucket are processes in the network of `db3`, which is also the host `proxy`.
+//! The workstation and the bucket are processes in the network of `db3`, which is also the host
+//! `proxy`.
 
 use std::{
     env, fs,
@@ -22,7 +24,8 @@ pub(super) const HOSTS: [&str; 3] = ["db1", "db2", "db3"];
 
 /// The keys of the bucket. Only the services' environment files have them.
 const KEYS: [&str; 2] = ["archiver", "not a $ecret"];
-/// Keeps all requests within the test's network, also those with which a program without keys asks for a role.
+/// Keeps all requests within the test's network, also those with which a program without keys asks
+/// for a role.
 const BUCKET_VARIABLES: &str =
     "AWS_ENDPOINT_URL=http://192.0.2.3:9000 AWS_METADATA_ENDPOINT=http://127.0.0.1:9";
 
@@ -55,7 +58,8 @@ impl Site {
         site
     }
 
-    /// Gives the workstation its host names, and an `ssh` and `scp` that enter the machines as root.
+    /// Gives the workstation its host names, and an `ssh` and `scp` that enter the machines as
+    /// root.
     fn write_tools(&self) {
         let [db1, db2, db3] = self.machines.each_ref().map(|machine| machine.first().unwrap());
         let lookup = format!(

@@ -178,8 +178,8 @@ pub enum Command {
     Diag(Diag),
     /// Show a step-by-step procedure for an emergency or for planned work
     ///
-    /// The commands name the service and the paths of the profile's cluster, if the host directories of init are beside
-    /// the profile's CA file. No node needs to be running.
+    /// The commands name the service and the paths of the profile's cluster, if the host
+    /// directories of init are beside the profile's CA file. No node needs to be running.
     Runbook {
         /// Runbook to show [default: list them]
         #[arg(value_parser = PossibleValuesParser::new(runbook_names()))]

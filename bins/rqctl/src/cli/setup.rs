@@ -87,9 +87,10 @@ pub struct Init {
     /// are loopback addresses]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub data_dir: Option<String>,
-    /// Run the nodes as the service rqd@NAME, beside those of another cluster on the same hosts. Hosts without a port
-    /// get the next one that no profile uses there: 4011, 4021 and so on. Each instance needs `MemoryMax=`, and a volume
-    /// or a project quota of its own; see rqctl manual databases
+    /// Run the nodes as the service rqd@NAME, beside those of another cluster on the same hosts.
+    /// Hosts without a port get the next one that no profile uses there: 4011, 4021 and so on. Each
+    /// instance needs `MemoryMax=`, and a volume or a project quota of its own; see rqctl manual
+    /// databases
     #[arg(long, conflicts_with_all = ["add", "data_dir"])]
     pub instance: bool,
     /// Set up a cluster for rqctl app: root on each host gets a profile with which to run and restore applications

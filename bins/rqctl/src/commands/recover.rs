@@ -73,8 +73,9 @@ pub(super) async fn run(context: &Context, command: &Recover) -> Result<(), Fail
     }
 }
 
-/// Executes this program again with the environment file of the service that owns one of the directories, because
-/// the keys of the archive's bucket are there. Variables that are already set keep their values.
+/// Executes this program again with the environment file of the service that owns one of the
+/// directories, because the keys of the archive's bucket are there. Variables that are already set
+/// keep their values.
 fn adopt_service_environment(directories: &[PathBuf]) {
     let file = directories.iter().find_map(|directory| {
         Some(Service::installed_for(&path::absolute(directory).ok()?)?.environment_file())

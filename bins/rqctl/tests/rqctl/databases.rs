@@ -1,4 +1,5 @@
-//! Several clusters on the same hosts: what `init` chooses and refuses, and the names in the runbooks.
+//! Several clusters on the same hosts: what `init` chooses and refuses, and the names in the
+//! runbooks.
 
 use super::{
     setup::{assert_refused, read, succeed},

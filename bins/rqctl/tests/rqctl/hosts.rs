@@ -48,7 +48,8 @@ impl Host {
         assert!(contents(&self.0.path().join("home")).is_empty());
     }
 
-    /// Checks that a command fails with `reason` and leaves the host as it was. Returns the message.
+    /// Checks that a command fails with `reason` and leaves the host as it was. Returns the
+    /// message.
     #[track_caller]
     fn refuses(&self, workstation: &TempDir, command: &str, reason: &str) -> String {
         let before = contents(self.0.path());

@@ -360,8 +360,8 @@ impl Context {
         command_line(&line)
     }
 
-    /// Ends a report whose advice has commands with the `--profile` that they need. Without that flag, they would act on
-    /// the cluster of another profile.
+    /// Ends a report whose advice has commands with the `--profile` that they need. Without that
+    /// flag, they would act on the cluster of another profile.
     pub(crate) fn with_profile_reminder(&self, mut report: Report) -> Report {
         if let Some(name) = &self.global.profile
             && report.text.lines().any(|line| line.contains('→') && line.contains("rqctl "))

@@ -56,15 +56,15 @@ case $service in
     *@*) root=${config%/*} ;;
     *) root=$config ;;
 esac
-ports=$(sed -nE 's/^(http|raft)-addr = "(.*)"$/\2/p' "$new/rqd.toml")
+addresses() {
+    sed -nE 's/^(http|raft)-addr = "(.*)"$/\2/p' "$1"
+}
 for other in "$root/rqd.toml" "$root"/*/rqd.toml; do
-    if [ "$other" = "$config/rqd.toml" ]; then
+    if [ ! -f "$other" ] || [ "$other" = "$config/rqd.toml" ]; then
         continue
     fi
-    for port in $(sed -nE 's/^(http|raft)-addr = "(.*)"$/\2/p' "$other" 2>/dev/null); do
-        if printf '%s\n' "$ports" | grep -qxF "$port"; then
-            refuse "error: $other on this host already has the address $port. Nothing was changed." \
-                "Repeat rqctl init with --instance and other ports, as in HOST:PORT."
-        fi
-    done
+    if taken=$(addresses "$other" | grep -m 1 -xF "$(addresses "$new/rqd.toml")"); then
+        refuse "error: $other on this host already has the address $taken. Nothing was changed." \
+            "Repeat rqctl init with --instance and other ports, as in HOST:PORT."
+    fi
 done

@@ -46,8 +46,8 @@ fn command(directory: &Path, paths: &[&Path]) -> Option<String> {
     ))
 }
 
-/// The start of a shell command, which removes the copied files `names` and exits unless the service on the host has
-/// this cluster's secret.
+/// The start of a shell command, which removes the copied files `names` and exits unless the
+/// service on the host has this cluster's secret.
 fn ownership_check(host: &ExistingHost, names: &str) -> Option<String> {
     let digest = Digest::of(File::open(host.directory.join(SECRET)).ok()?).ok()?;
     let fingerprint = &digest.sha256[..FINGERPRINT_DIGITS];

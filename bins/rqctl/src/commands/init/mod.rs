@@ -311,7 +311,8 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
     print(context, &args, &first.service(), directory, text, &voters)
 }
 
-/// Adds the hosts to the cluster's profiles, sets `args.name` to the main one, and returns the report of `--add`.
+/// Adds the hosts to the cluster's profiles, sets `args.name` to the main one, and returns the
+/// report of `--add`.
 fn add_to_profiles(
     mut profiles: Profiles,
     args: &mut Init,

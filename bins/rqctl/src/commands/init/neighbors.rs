@@ -77,7 +77,8 @@ impl Neighbors {
         })
     }
 
-    /// Warns of ports that are taken, and of hosts whose service `rqd` may be taken if the new nodes need it.
+    /// Warns of ports that are taken, and of hosts whose service `rqd` may be taken if the new
+    /// nodes need it.
     pub(super) fn warn_about_hosts(&self, hosts: &[NewHost], needs_default_service: bool) {
         for host in hosts {
             if let Some(neighbor) = self.0.iter().find(|neighbor| neighbor.uses_port_of(host)) {
@@ -147,8 +148,8 @@ fn url_of(location: &str) -> String {
 
 /// Turns a location into a path that is the same for all its spellings.
 ///
-/// Endpoints, ports and users are ignored. One store has many names, which may also come from the nodes'
-/// environment, and a needless question costs less than a lost archive.
+/// Endpoints, ports and users are ignored. One store has many names, which may also come from the
+/// nodes' environment, and a needless question costs less than a lost archive.
 fn comparable(location: &str) -> PathBuf {
     let url = url_of(location);
     let Some((provider, rest)) = Provider::of_url(split_query(&url).0) else {

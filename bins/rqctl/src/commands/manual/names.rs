@@ -28,7 +28,8 @@ pub(super) struct ClusterNames {
 }
 
 impl ClusterNames {
-    /// Reads the host directories beside the CA file. `None` if they do not show which service runs the nodes.
+    /// Reads the host directories beside the CA file. `None` if they do not show which service runs
+    /// the nodes.
     pub(super) fn find(settings: &Settings) -> Option<Self> {
         let authority = settings.ca.as_deref()?;
         let hosts = files::host_directories_of(authority);
@@ -73,7 +74,8 @@ impl ClusterNames {
         Some(Self { introduction, replacements })
     }
 
-    /// The runbook for this cluster, without its practice. `None` if the cluster has the default names.
+    /// The runbook for this cluster, without its practice. `None` if the cluster has the default
+    /// names.
     pub(super) fn adapt(&self, runbook: &str) -> Option<String> {
         if self.replacements.iter().all(|(from, to)| from == to) {
             return None;

@@ -79,7 +79,8 @@ async fn examine_for(
     Ok(examined)
 }
 
-/// Describes a restore point, and compares it with the cluster. An archive can be examined without a cluster.
+/// Describes a restore point, and compares it with the cluster. An archive can be examined without
+/// a cluster.
 async fn plan_point(
     context: &Context,
     from: &RestoreFrom,
