@@ -11,6 +11,8 @@
 
 #[path = "../support/default_signals.rs"]
 mod default_signals;
+#[path = "../support/direct_loopback.rs"]
+mod direct_loopback;
 
 /// The HTTP contract, as scripts in `http/`.
 mod http;

@@ -12,6 +12,8 @@ use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
 #[path = "../support/default_signals.rs"]
 mod default_signals;
+#[path = "../support/direct_loopback.rs"]
+mod direct_loopback;
 
 /// Unmodified client libraries of other languages, a scenario each: `clients/*`.
 mod clients;

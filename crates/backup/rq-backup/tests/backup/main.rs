@@ -2,6 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed step should fail the test")]
 
+#[path = "../../../../../tests/support/direct_loopback.rs"]
+mod direct_loopback;
+
 mod azure;
 mod azure_server;
 mod configuration;

@@ -204,8 +204,8 @@ mod tests {
     fn resolved(query: &str, environment: &str, key: &str) -> Result<Option<String>, OpenError> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, CONFIG).unwrap();
-        let environment = format!("AWS_CONFIG_FILE={} {environment}", file.path().display());
         let pairs = environment.split(' ').filter_map(|pair| pair.split_once('='));
+        let pairs = pairs.chain([("AWS_CONFIG_FILE", file.path().to_str().unwrap())]);
         let variables = Variables(pairs.map(|(name, value)| (name.into(), value.into())).collect());
         let mut settings = StoreSettings::default();
         settings.apply_query(Provider::S3, query)?;
