@@ -350,3 +350,49 @@ fn automatic_vacuums_do_not_count_as_writes_to_a_new_database() {
     node.execute(r#"["CREATE TABLE t (a)"]"#);
     wait("no vacuum", || node.log().contains("database vacuumed"));
 }
+
+#[test]
+fn a_backup_is_preserved_unless_the_new_cluster_has_restored_its_data() {
+    for (source, is_preserved) in
+        [("old file", true), ("backup", false), ("old point", true), ("archive", false)]
+    {
+        let folder = TempDir::new().unwrap();
+        let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+        let sub = json!({ "dir": folder.path(), "name": "db" });
+        let keys = json!({ "type": "file", "interval": "50ms", "sub": sub });
+        fs::write(path("backup.json"), keys.to_string()).unwrap();
+        let backs_up = ["-auto-backup".to_owned(), path("backup.json")];
+
+        let mut lost =
+            Node::builder().flags(&backs_up).flags(["-archive", &path("archive")]).start();
+        let write = |sql| assert_eq!(lost.post("/db/execute?archived", sql).status, 200);
+        write(r#"["CREATE TABLE t (a)"]"#);
+        made(&lost);
+        fs::copy(path("db"), path("old")).unwrap();
+        let old_point = format!("tx{}", lost.get("/status").json()["archive"]["txid"]);
+        write(r#"["INSERT INTO t VALUES (1)"]"#);
+        made(&lost);
+        assert_eq!(lost.stop(), 0);
+
+        let restores = match source {
+            "old file" => {
+                vec![format!("-auto-restore={}", restore_from(&folder, "old", &json!({})))]
+            }
+            "backup" => vec![format!("-auto-restore={}", path("backup.json"))],
+            "old point" => {
+                vec![
+                    format!("-restore-from={}", path("archive")),
+                    format!("-archive-at={old_point}"),
+                ]
+            }
+            _ => vec![format!("-restore-from={}", path("archive"))],
+        };
+        let successor = Node::builder().flags(&backs_up).flags(restores).start();
+        assert_eq!(successor.value("SELECT count(*) FROM t"), u8::from(!is_preserved), "{source}");
+        wait("the successor makes no backup", || made(&successor) > 0);
+        let mut names =
+            fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().file_name());
+        let has_copy = names.any(|name| name.to_string_lossy().starts_with("db.of-"));
+        assert_eq!(has_copy, is_preserved, "{source}: {}", successor.log());
+    }
+}

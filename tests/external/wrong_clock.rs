@@ -1,12 +1,23 @@
-//! A node with a wrong clock rejects valid certificates, and `status` points to the clock.
+//! What a wrong clock does to certificates and to restore points, and what the tools say about it.
 
+use std::{thread, time::Duration};
+
+use jiff::Timestamp;
+use rq_archive::{Archive, At, Error};
 use rq_tests::{Authority, Node, cluster::FakeClock, wait_until};
 
 use crate::{Suite, mount::rqctl};
 
 pub(super) fn suites() -> Vec<Suite> {
     let need = || FakeClock::create(tempfile::tempdir().unwrap().path(), "clock").map(drop);
-    vec![Suite { name: "wrong_clock::status_points_to_the_clock", need, run }]
+    vec![
+        Suite { name: "wrong_clock::status_points_to_the_clock", need, run },
+        Suite {
+            name: "wrong_clock::a_restore_by_time_is_right_or_refused",
+            need,
+            run: restore_by_time,
+        },
+    ]
 }
 
 fn run() {
@@ -40,4 +51,50 @@ fn run() {
     assert!(!status().to_lowercase().contains("expired"), "{}", status());
     clock.set(0);
     wait_until("the node returns without a restart", || !status().contains("unreachable"));
+}
+
+fn restore_by_time() {
+    for offset in [20, -3600] {
+        let directory = tempfile::tempdir().unwrap();
+        let clock = FakeClock::create(directory.path(), "clock").unwrap();
+        let location = directory.path().join("archive").display().to_string();
+        let node = Node::builder().flags(["-archive", &location]);
+        let node = clock
+            .variables()
+            .iter()
+            .fold(node, |node, (name, value)| node.variable(name, value))
+            .start();
+
+        // Returns the txid of a new restore point, and a time between that point and the next.
+        let write = || {
+            let sql = r#"["CREATE TABLE IF NOT EXISTS t (a)", "INSERT INTO t VALUES (1)"]"#;
+            assert_eq!(node.post("/db/execute?archived", sql).status, 200);
+            thread::sleep(Duration::from_millis(10));
+            (node.get("/status").json()["archive"]["txid"].as_u64().unwrap(), Timestamp::now())
+        };
+        let plan = |at| Archive::open(&location).unwrap().catalog().unwrap().plan(at);
+        let before = write();
+        write();
+        clock.set(offset);
+        let wrong = write();
+        clock.set(0);
+        let corrected = write();
+
+        // The refusal must outlast the moment at which real time passes the wrong one.
+        let misdated = plan(At::Latest).unwrap().point.time;
+        wait_until("the clock has caught up", || Timestamp::now() > misdated);
+        let after = write();
+        write();
+
+        for (txid, time) in [before, after] {
+            assert_eq!(plan(At::Time(time)).unwrap().point.txid, txid, "{offset}");
+        }
+        for (txid, time) in [wrong, corrected] {
+            match plan(At::Time(time)) {
+                Err(Error::Misdated(_)) => {}
+                found => assert_eq!(found.unwrap().point.txid, txid, "{offset}"),
+            }
+            assert_eq!(plan(At::Txid(txid)).unwrap().point.txid, txid);
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use std::{env, error::Error, fs, io, path::Path, sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use rq_backup::{BackupConfig, Backups, ConfigError, Database, DatabaseStream};
+use rq_backup::{BackupConfig, Backups, ConfigError, Database, DatabaseStream, RestoreSource};
 use rq_http::{NodeSlot, ServiceStatus};
 use rq_node::{Compression, Content, CopyForm, Node};
 use serde_json::json;
@@ -102,8 +102,10 @@ impl Database for BackupSource {
         self.0.cluster_id()
     }
 
-    fn was_restored(&self) -> bool {
-        self.0.counters()["store"]["num_auto_restores"] > 0
+    fn restored_from(&self) -> Option<RestoreSource> {
+        // Another node may have restored first, and from another source.
+        let has_restored = self.0.counters()["store"]["num_auto_restores"] > 0;
+        if has_restored { super::restore::SOURCE.get().cloned() } else { None }
     }
 
     fn reports_damage(&self) -> bool {

@@ -7,11 +7,11 @@
 //! found that there is none. Until then no node serves the empty database, whatever the outcome of
 //! its own download.
 
-use std::{env, error::Error, fs, pin::pin, time::Duration};
+use std::{env, error::Error, fs, pin::pin, sync::OnceLock, time::Duration};
 
 use futures_util::future::BoxFuture;
-use rq_archive::{Archive, Catalog, Pace};
-use rq_backup::RestoreConfig;
+use rq_archive::{Archive, Catalog, OwnerPosition, Pace};
+use rq_backup::{RestoreConfig, RestoreSource};
 use rq_http::NodeSlot;
 use rq_node::{Node, Predecessor, RecoveryBase, ReplacementError, ScratchFile};
 use serde_json::json;
@@ -24,6 +24,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long such a node waits to catch up before it checks again.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What this process has downloaded for the restore, if its origin is known.
+pub(super) static SOURCE: OnceLock<RestoreSource> = OnceLock::new();
 
 /// The part of a restore that runs while the node forms or joins its cluster. An error stops the node.
 pub(super) type RestoreTask = BoxFuture<'static, Result<(), String>>;
@@ -56,6 +59,9 @@ pub(super) fn read(config: &Config) -> Result<Option<RestoreConfig>, String> {
     source.reject_unknown("auto-restore", &read.unknown_keys)?;
     for key in &read.unknown_keys {
         tracing::warn!(component = "downloader", "{source}: {key}");
+    }
+    if let Some(warning) = &read.timeout_warning {
+        tracing::warn!(component = "downloader", "{source}: {warning}");
     }
     read.identities = config.archive.identities.clone();
     Ok(Some(read))
@@ -286,6 +292,11 @@ async fn from_archive(
             let file = node.scratch_file();
             fs::rename(path, file.path()).map_err(failed)?;
             remove_interrupted(node);
+            if let Some(OwnerPosition { cluster, index, .. }) =
+                catalog.head.as_ref().and_then(|head| head.covered_position(txid))
+            {
+                SOURCE.get_or_init(|| RestoreSource::Archive { cluster, index });
+            }
             Ok(Some(Restore {
                 objection: None,
                 file,
@@ -329,6 +340,9 @@ async fn fetch(
                 rq_http::friendly_bytes(bytes),
                 began.elapsed()
             );
+            if let Some(source) = downloaded.source {
+                SOURCE.get_or_init(|| source);
+            }
             let file = if downloaded.is_sql_dump { run_dump(file, node).await? } else { file };
             let objection = rq_backup::restore_objection(&config, file.path()).await;
             // Credentials that may read one object, but not list, are enough for a restore.

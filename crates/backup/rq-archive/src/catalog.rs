@@ -270,6 +270,9 @@ impl Catalog {
                 format!("there is no such restore point; the last one before it is {point}"),
             )),
             (Some(point), _) => {
+                if matches!(at, At::Time(_)) && !is_exact {
+                    self.check_time_after(point)?;
+                }
                 let gap_until = if is_exact { None } else { self.end_of_gap(found, at)? };
                 Ok(Plan { point, files: self.chain(&self.steps, found), gap_until })
             }

@@ -66,6 +66,9 @@ pub struct Head {
     /// The periods without restore points, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<Gap>,
+    /// The periods in which the times of restore points are unreliable, because a clock was wrong.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) misdated: Vec<Gap>,
     /// For a plain file: the author of the points after `base`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) author: Option<Author>,
@@ -104,6 +107,15 @@ impl Head {
         Some(OwnerPosition { cluster, index: self.index_of(txid).unwrap_or(0), term: self.term? })
     }
 
+    /// Like [`Self::position`], but includes the later entries that are known to have changed no page.
+    pub fn covered_position(&self, txid: u64) -> Option<OwnerPosition> {
+        let mut position = self.position(txid)?;
+        if txid == self.txid {
+            position.index = self.last_unchanged_index().unwrap_or(position.index);
+        }
+        Some(position)
+    }
+
     /// The first head of an archive whose newest point is `txid`.
     pub(crate) fn new(layout: Layout, txid: u64) -> Self {
         Self {
@@ -127,6 +139,7 @@ impl Head {
             has_application: false,
             forks: Vec::new(),
             gaps: Vec::new(),
+            misdated: Vec::new(),
             author: None,
             former_author: None,
             lineage: Lineage::default(),

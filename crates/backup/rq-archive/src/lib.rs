@@ -39,6 +39,7 @@
 
 mod archive;
 mod catalog;
+mod clock;
 mod content;
 mod download;
 mod error;

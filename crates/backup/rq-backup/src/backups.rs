@@ -24,7 +24,7 @@ use crate::{
     content::Chunks,
     destination::{Origin, Target},
     error::Error,
-    foreign::{ForeignBackup, ForeignBackups},
+    foreign::{ForeignBackup, ForeignBackups, RestoreSource},
     keep::{Keep, RetentionCandidate},
     name,
     stop::{Stop, stopped, unless_stopped},
@@ -51,8 +51,8 @@ pub trait Database: Send + Sync + 'static {
     /// The ID of the cluster whose log that index belongs to.
     fn cluster(&self) -> Option<String>;
 
-    /// Whether this process initialized the database from a backup.
-    fn was_restored(&self) -> bool;
+    /// The source from which this process has initialized the database, if it is known.
+    fn restored_from(&self) -> Option<RestoreSource>;
 
     /// Whether the node reports that its database is damaged.
     fn reports_damage(&self) -> bool;
@@ -176,7 +176,7 @@ pub struct Status {
     /// Why the check of the store fails, until it has succeeded once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access_error: Option<String>,
-    /// The last backup of another cluster at the destination, unless the database was restored automatically.
+    /// The last backup of another cluster at the destination, unless the database was restored with its data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub foreign: Option<ForeignBackup>,
 }
@@ -312,8 +312,9 @@ impl<D: Database> Backups<D> {
             state.last.index = index;
             return Ok(());
         }
-        let foreign = last.filter(|last| last.is_foreign(&origin));
-        if let Some(foreign) = foreign.filter(|_| !self.database.was_restored()) {
+        if let Some(foreign) = last.filter(|last| last.is_foreign(&origin))
+            && !self.has_restored(foreign.position())
+        {
             self.keep_foreign(&foreign, stop).await?;
         }
         let (began, time) = (Instant::now(), self.database.now());
@@ -384,6 +385,12 @@ impl<D: Database> Backups<D> {
         let mut hasher = Hasher::default();
         hasher.update(self.config.recipients.keys().concat().as_bytes());
         format!("{index}-{:.16}", hasher.finish().sha256)
+    }
+
+    /// Whether the database began with all the data of the backup at this cluster and log index.
+    fn has_restored(&self, position: Option<(&str, u64)>) -> bool {
+        let Some((cluster, index)) = position else { return false };
+        self.database.restored_from().is_some_and(|source| source.includes(cluster, index))
     }
 
     /// Keeps the last backup of another cluster from being replaced or pruned: this node may have been started empty by mistake.
@@ -523,9 +530,9 @@ impl<D: Database> Backups<D> {
     async fn prune(&self, keep: Keep, stored: &str, stop: &mut Stop) -> Result<(), Error> {
         let store = &self.config.store;
         let pruned = unless_stopped(stop, async {
-            let files = store.names().await?;
+            let files = store.entries().await?;
             let pinned: Vec<_> =
-                files.iter().filter_map(|file| file.strip_suffix(crate::PIN_SUFFIX)).collect();
+                files.iter().filter_map(|file| file.name.strip_suffix(crate::PIN_SUFFIX)).collect();
             let names = store.stamped().await?;
             let dated = names.iter().filter_map(|name| {
                 Some((
@@ -534,10 +541,14 @@ impl<D: Database> Backups<D> {
                 ))
             });
             let (names, backups): (Vec<_>, Vec<_>) = dated.unzip();
-            for (name, reasons) in
-                names.into_iter().zip(keep.reasons(&backups, self.database.now()))
-            {
-                if reasons.is_empty() && name != stored && !pinned.contains(&name.as_str()) {
+
+            // A backup that a fast clock has dated must not make all earlier ones look old.
+            let written = files.iter().find(|file| file.name == name::split(stored).1);
+            let now = self.database.now();
+            let now = written.map_or(now, |file| file.modified.min(now));
+
+            for (name, reasons) in names.into_iter().zip(keep.reasons(&backups, now)) {
+                if reasons.is_empty() && name != stored && !pinned.contains(&name::split(name).1) {
                     store.blob(name)?.delete().await?;
                 }
             }
@@ -581,7 +592,10 @@ impl<D: Database> Backups<D> {
             stalled_seconds,
             access_verified,
             access_error,
-            foreign: self.foreign.current().filter(|_| !self.database.was_restored()),
+            foreign: self
+                .foreign
+                .current()
+                .filter(|backup| !self.has_restored(Some(backup.position()))),
         }
     }
 

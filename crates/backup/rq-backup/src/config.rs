@@ -7,7 +7,7 @@
 //! |---|---|---|
 //! | `version` | both | 1 |
 //! | `type`, `sub` | both | where backups are stored; see below |
-//! | `interval` | backup | the time between backups, as `"5m"` or in nanoseconds |
+//! | `interval` | backup | the time between backups, as `"5m"`, or in nanoseconds if at least a second |
 //! | `vacuum` | backup | `true` leaves free pages out |
 //! | `no_compress` | backup | `true` stores the database file without gzip compression |
 //! | `timestamp` | both | `true` puts the time before each backup's name; the newest is restored |
@@ -43,6 +43,7 @@ use serde::{
     Deserialize,
     de::{DeserializeOwned, IgnoredAny},
 };
+use serde_json::Value;
 
 use crate::{destination::Destination, error::ConfigError, keep::Keep};
 
@@ -112,6 +113,8 @@ pub struct RestoreConfig {
     pub identities: Identities,
     /// Whether the node starts without data if the download fails.
     pub continue_on_failure: bool,
+    /// A warning if the timeout lacks its unit.
+    pub timeout_warning: Option<String>,
     /// Keys of the file that were ignored.
     pub unknown_keys: Vec<UnknownKey>,
 }
@@ -145,6 +148,15 @@ struct BackupKeys {
 #[serde(default)]
 struct RetentionText {
     keep_within: String,
+}
+
+/// The durations of both files as the user has written them, which may be as numbers.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct DurationValues {
+    interval: Value,
+    keep_within: Value,
+    timeout: Value,
 }
 
 /// The keys of the restore file.
@@ -280,6 +292,7 @@ impl BackupConfig {
         let Parsed { value: keys, mut unknown_keys } =
             document.read::<BackupKeys>()?.allowing(UNUSED_KEYS);
         check_version(keys.version)?;
+        check_units(&document)?;
         let BackupKeys { keep: last, keep_daily: daily, keep_weekly: weekly, .. } = keys;
         let within = keys
             .keep_within
@@ -340,6 +353,23 @@ fn retention_warning(document: &Document) -> Option<String> {
     ambiguous_minutes_warning("keep_within", &text.keep_within)
 }
 
+/// Refuses the durations of a backup that lack their unit.
+fn check_units(document: &Document) -> Result<(), ConfigError> {
+    let values = document.read::<DurationValues>()?.value;
+    let problem = missing_unit("keep_within", &values.keep_within, "d")
+        .or_else(|| missing_unit("interval", &values.interval, "s"));
+    problem.map_or(Ok(()), |problem| Err(ConfigError::MissingUnit(problem)))
+}
+
+/// Describes a duration that is a number of nanoseconds below one second. The advice has `unit`.
+fn missing_unit(key: &str, value: &Value, unit: &str) -> Option<String> {
+    const SECOND_NANOSECONDS: f64 = 1e9;
+    let number = value.as_f64()?;
+    (number > 0.0 && number < SECOND_NANOSECONDS).then(|| {
+        format!(r#""{key}": {value} has no unit, and so means nanoseconds; add a unit, as in "{value}{unit}""#)
+    })
+}
+
 impl RestoreConfig {
     /// Parses the file's text. `variable` looks up environment variables.
     ///
@@ -371,7 +401,18 @@ impl RestoreConfig {
         };
         let RestoreKeys { timestamp, continue_on_failure, .. } = keys;
         let identities = Identities::default();
-        Ok(Self { timeout, timestamp, store, identities, continue_on_failure, unknown_keys })
+        // Only a warning, because a node with data never uses the timeout, and must still start.
+        let values = document.read::<DurationValues>()?.value;
+        let timeout_warning = missing_unit("timeout", &values.timeout, "s");
+        Ok(Self {
+            timeout,
+            timestamp,
+            store,
+            identities,
+            continue_on_failure,
+            timeout_warning,
+            unknown_keys,
+        })
     }
 }
 

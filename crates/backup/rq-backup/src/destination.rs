@@ -52,6 +52,11 @@ impl Origin {
         self.id == other.id && !self.is_foreign(other)
     }
 
+    /// The cluster and the log index, if both are recorded.
+    pub(crate) fn position(&self) -> Option<(&str, u64)> {
+        Some((self.cluster.as_deref()?, self.id.split('-').next()?.parse().ok()?))
+    }
+
     /// Whether they are known to come from different clusters.
     pub(crate) fn is_foreign(&self, other: &Self) -> bool {
         self.cluster.as_ref().zip(other.cluster.as_ref()).is_some_and(|(one, other)| one != other)

@@ -17,6 +17,9 @@ pub enum ConfigError {
     /// The duration under this key is missing, zero or negative.
     #[error(r#"invalid interval: "{0}" must be a positive duration such as "30s" or "1h""#)]
     Interval(&'static str),
+    /// A duration is a number so small that its author cannot have meant nanoseconds.
+    #[error("{0}")]
+    MissingUnit(String),
     /// Invalid JSON, or a value of the wrong type.
     #[error(transparent)]
     Json(#[from] JsonError),

@@ -34,12 +34,43 @@ pub struct ForeignBackup {
 
 impl ForeignBackup {
     fn new(store: &Destination, name: String, origin: &Origin) -> Option<Self> {
-        Some(Self {
-            url: store.blob(&name).ok()?.to_string(),
-            cluster: origin.cluster.clone()?,
-            index: origin.id.split('-').next()?.parse().ok()?,
-            name,
-        })
+        let (cluster, index) = origin.position()?;
+        let url = store.blob(&name).ok()?.to_string();
+        Some(Self { url, cluster: cluster.to_owned(), index, name })
+    }
+
+    /// The cluster and the log index.
+    pub(crate) fn position(&self) -> (&str, u64) {
+        (&self.cluster, self.index)
+    }
+}
+
+/// What a new cluster has restored at its start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RestoreSource {
+    /// An automatic backup.
+    Backup {
+        /// The cluster that made the backup.
+        cluster: String,
+        /// The log index of the last change in the backup.
+        index: u64,
+    },
+    /// A restore point of an archive.
+    Archive {
+        /// The cluster that wrote the restore point.
+        cluster: String,
+        /// The log index of the last entry in the restore point.
+        index: u64,
+    },
+}
+
+impl RestoreSource {
+    /// Whether this source makes the backup at this cluster and log index redundant.
+    pub(crate) fn includes(&self, backup_cluster: &str, backup_index: u64) -> bool {
+        match self {
+            Self::Backup { cluster, index } => cluster == backup_cluster && *index == backup_index,
+            Self::Archive { cluster, index } => cluster == backup_cluster && *index >= backup_index,
+        }
     }
 }
 

@@ -38,7 +38,7 @@ mod succession;
 pub use backups::{Backups, Counts, Database, DatabaseStream, Status, WriteDatabase};
 pub use config::{BackupConfig, RestoreConfig};
 pub use error::{ConfigError, Error};
-pub use foreign::ForeignBackup;
+pub use foreign::{ForeignBackup, RestoreSource};
 pub use keep::{Keep, PIN_SUFFIX, RetentionCandidate, is_in_future};
 pub use name::time as time_in_name;
 pub use neighbors::{DirectoryEntry, VERIFIED_SUFFIX, ignored_wal_warning, later_files_warning};

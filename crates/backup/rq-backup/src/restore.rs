@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use crate::{
-    SQLITE_MAGIC, SourceError, SourceFile,
+    RestoreSource, SQLITE_MAGIC, SourceError, SourceFile,
     config::{RestoreConfig, STALL_TIMEOUT},
     error::Error,
     is_sql_dump, name, neighbors,
@@ -29,12 +29,14 @@ use crate::{
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of a download.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Downloaded {
     /// Bytes that were downloaded.
     pub bytes: u64,
     /// Whether the file is a SQL dump instead of a database.
     pub is_sql_dump: bool,
+    /// Identifies the file, if it is an automatic backup whose origin is recorded.
+    pub source: Option<RestoreSource>,
 }
 
 /// Downloads the backup, and decrypts and decompresses it to `path`, whose directory must exist. On failure, no file is created.
@@ -58,7 +60,7 @@ pub async fn download(config: &RestoreConfig, path: &Path) -> Result<Downloaded,
     {
         return Err(Error::UnknownFormat(replica));
     }
-    let (name, bytes) = fetched?;
+    let (name, bytes, source) = fetched?;
     // Credentials that may read one object, but not list, are enough for a restore.
     drop(tokio::time::timeout(STALL_TIMEOUT, neighbors::log_warnings(&config.store, &name)).await);
 
@@ -75,7 +77,14 @@ pub async fn download(config: &RestoreConfig, path: &Path) -> Result<Downloaded,
     };
     let is_sql_dump = is_sql_dump(&read_head(file.path()).map_err(Error::file(path))?);
     file.persist(path).map_err(|error| error.error).map_err(Error::file(path))?;
-    Ok(Downloaded { bytes, is_sql_dump })
+    Ok(Downloaded { bytes, is_sql_dump, source })
+}
+
+/// Reads the recorded origin of the backup to restore.
+async fn identify(config: &RestoreConfig) -> Option<RestoreSource> {
+    let origin = config.store.last_origin(config.timestamp).await.ok()??;
+    let (cluster, index) = origin.position()?;
+    Some(RestoreSource::Backup { cluster: cluster.to_owned(), index })
 }
 
 /// Returns when the download into `file` has exceeded its timeout, or without one, when it stalls.
@@ -95,12 +104,18 @@ async fn expiry(timeout: Option<Duration>, file: &File) -> Error {
     Error::Stalled(STALL_TIMEOUT)
 }
 
-/// Chooses the backup and downloads it. Returns its name and its size.
-async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<(String, u64), Error> {
+/// Chooses the backup and downloads it. Returns its name, its size and its origin.
+async fn fetch(
+    config: &RestoreConfig,
+    file: &NamedTempFile,
+) -> Result<(String, u64, Option<RestoreSource>), Error> {
     let store = &config.store;
     // A failure of the store shows in the download.
     let damaged = store.blob(&name::of_damaged(store.path()))?;
-    if damaged.exists().await.unwrap_or(false) {
+    // The origin is read before the download, so a backup that replaces this one stays protected.
+    // The requests run together, or their retries would use up the timeout.
+    let (has_damaged, source) = tokio::join!(damaged.exists(), Box::pin(identify(config)));
+    if has_damaged.unwrap_or(false) {
         tracing::warn!(
             "auto-restore: {damaged} is not restored, because its node reported damage. It may have \
              later writes, and wrong values. To compare it with the restored data, use rqctl diff"
@@ -109,7 +124,7 @@ async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<(String, 
     let newest = if config.timestamp { store.newest().await? } else { None };
     let name = newest.unwrap_or_else(|| store.path().to_owned());
     let bytes = fetch_blob(&store.blob(&name)?, file).await?;
-    Ok((name, bytes))
+    Ok((name, bytes, source))
 }
 
 async fn fetch_blob(blob: &rq_blob::Blob, file: &NamedTempFile) -> Result<u64, Error> {

@@ -115,8 +115,7 @@ fn check_and_prune(
         shared.needs_snapshot.store(true, Ordering::Relaxed);
         return Ok(None);
     }
-    let now = Timestamp::now();
-    let expired = catalog.expired(keep, now)?;
+    let (expired, now) = catalog.expired_by_store(keep, Timestamp::now())?;
     shared.archive.remove(&expired)?;
     if !expired.is_empty() {
         catalog.exclude(expired.into_iter().map(|file| (file.name, "pruned".to_owned())));
@@ -138,7 +137,8 @@ fn restorable_range(catalog: &mut Catalog, losses: &[Loss]) -> Result<Option<Res
         let until = loss.before.map_or_else(Timestamp::now, |point| point.time);
         Some(Gap { since: loss.after?.time, until })
     });
-    let unwritten = catalog.head.iter().flat_map(|head| &head.gaps).copied();
+    let unwritten =
+        catalog.head.iter().flat_map(|head| head.gaps.iter().chain(&head.misdated)).copied();
     let mut gaps: Vec<_> = unwritten.chain(lost).filter(|gap| gap.until > since).collect();
     gaps.sort_by_key(|gap| gap.since);
     Ok(Some(Restorable { since, gaps }))

@@ -23,7 +23,7 @@ use super::{
     stream::RetrySchedule,
     upload::{Chain, ChainLink, Retries, Uploads},
 };
-use crate::{Error, Head, archive::SNAPSHOTS, head::Gap};
+use crate::{Error, Head, archive::SNAPSHOTS, clock::ClockWatch, head::Gap};
 
 /// The minimum time between two points while a client waits for one.
 const HURRIED_INTERVAL: Duration = Duration::from_millis(100);
@@ -122,6 +122,7 @@ pub(super) struct Recorder {
     waiting: VecDeque<(u64, Timestamp)>,
     /// The start of the current gap, if there is one.
     gap: Option<Timestamp>,
+    clock: ClockWatch,
     /// The delays after a streamed file of the chain, and after a higher-level file, has failed.
     stream_retries: RetrySchedule,
     shortcut_retries: RetrySchedule,
@@ -282,6 +283,7 @@ impl Recorder {
             sums: (Weak::new(), SUMS_AFTER_FILES, 0),
             waiting: VecDeque::new(),
             gap: None,
+            clock: ClockWatch::default(),
             stream_retries: RetrySchedule::default(),
             shortcut_retries: RetrySchedule::default(),
             uploads,
@@ -390,7 +392,14 @@ impl Recorder {
             None => self.head.base.max(self.tip.txid) + 1,
         };
         let is_snapshot = sums.page_size != self.tip.sums.page_size;
-        let mut link = ChainLink { file: None, index, gap: None, sums: None, updates_head: false };
+        let mut link = ChainLink {
+            file: None,
+            index,
+            gap: None,
+            misdated: None,
+            sums: None,
+            updates_head: false,
+        };
         if sums != self.tip.sums {
             // Pages differ without an entry: the archive is being repaired, or another program has written. A txid must
             // never identify two different states.
@@ -400,14 +409,14 @@ impl Recorder {
             }
             let (level, from) = if is_snapshot { (SNAPSHOTS, 0) } else { (0, self.tip.txid) };
             let pages = sums.differing(&self.tip.sums);
-            let to = NewestPoint { txid, time: self.next_time(), sums };
+            let (instant, reading) = (Instant::now(), Timestamp::now());
+            let to = NewestPoint { txid, time: self.next_time(reading), sums };
             let draft = FilePlan { layout: self.head.layout, level, from, to, pages };
             let Some(spooled) = self.write_link(&draft, moment)? else { return Ok(None) };
             self.uploads.waiting.fetch_add(spooled.file.bytes, Ordering::Relaxed);
             self.waiting.push_back((txid, self.gap.unwrap_or(draft.to.time)));
             for changes in &mut self.levels {
-                let first =
-                    || ChangedPages { from, began: draft.to.time, pages: PageSet::default() };
+                let first = || ChangedPages { from, began: reading, pages: PageSet::default() };
                 changes.get_or_insert_with(first).pages.add(&draft.pages);
             }
             // After a takeover, the database may have changed at any time since the previous writer's last point.
@@ -427,6 +436,7 @@ impl Recorder {
             self.note_level(level);
             link.sums = self.sums_if_due(spooled.file.bytes);
             link.updates_head = is_snapshot || link.gap.is_some() || link.sums.is_some();
+            self.check_clock(instant, reading, &mut link);
             link.file = Some(spooled);
         }
         (self.index, self.gap) = (Some(index), None);
@@ -434,9 +444,25 @@ impl Recorder {
     }
 
     /// The time of a point that was just taken, rounded up. Times ascend, whatever the clocks of the leaders say.
-    fn next_time(&self) -> Timestamp {
-        let time = Timestamp::now().max(self.tip.time);
+    fn next_time(&self, reading: Timestamp) -> Timestamp {
+        let time = reading.max(self.tip.time);
         Timestamp::from_millisecond(time.as_millisecond() + 1).unwrap_or(time)
+    }
+
+    /// Marks the link of the newest point if its time differs from the clock's `reading`.
+    fn check_clock(&mut self, instant: Instant, reading: Timestamp, link: &mut ChainLink) {
+        let was_behind = self.clock.is_behind();
+        link.misdated = self.clock.observe(instant, reading, self.tip.time);
+        link.updates_head |= self.clock.is_behind() != was_behind;
+        if self.clock.is_behind() && !was_behind {
+            tracing::warn!(
+                component = "archive",
+                "the newest restore point of {} is dated {:.0}, which is ahead of this clock. Check the clocks. \
+                 Until that time, restore points can be chosen only by txid or Raft index",
+                self.shared.archive,
+                self.tip.time
+            );
+        }
     }
 
     /// Writes the next file of the chain. Returns `None` if that must be postponed.
@@ -537,7 +563,9 @@ impl Recorder {
         let mut levels = [2, 3].into_iter().zip(&self.levels).zip(settings.levels.0);
         let due = levels.rfind(|((_, changes), every)| {
             let period = |time: Timestamp| time.as_nanosecond().unsigned_abs() / every.as_nanos();
-            changes.as_ref().is_some_and(|changes| period(changes.began) < period(Timestamp::now()))
+            changes
+                .as_ref()
+                .is_some_and(|changes| period(changes.began) != period(Timestamp::now()))
         });
         due.map(|((level, _), _)| level)
     }

@@ -21,6 +21,7 @@ use super::{BACKOFF, POLL_INTERVAL, ServiceState, spool::SpooledFile};
 use crate::{
     Error, File, Head,
     archive::SNAPSHOTS,
+    clock::MisdatedPeriod,
     head::{Gap, HEAD},
     ltx::Header,
 };
@@ -41,6 +42,8 @@ pub(super) struct ChainLink {
     pub(super) index: u64,
     /// The gap that the file closes.
     pub(super) gap: Option<Gap>,
+    /// Set if the time of the file is unreliable.
+    pub(super) misdated: Option<MisdatedPeriod>,
     /// Checksums to store after it.
     pub(super) sums: Option<Arc<Sums>>,
     /// Whether the head must be rewritten after it.
@@ -232,6 +235,9 @@ impl Uploads {
             }
             if let Some(gap) = link.gap {
                 state.head.add_gap(gap);
+            }
+            if let Some(misdated) = link.misdated {
+                state.head.add_misdated(misdated);
             }
             if let Some(sums) = link.sums {
                 batch.sums = Some((state.head.txid, sums));

@@ -159,6 +159,31 @@ fn pruning_keeps_what_recent_points_and_holds_need() {
 }
 
 #[test]
+fn pruning_follows_the_earlier_of_two_clocks_also_if_the_store_is_full() {
+    let (fixture, _) = six_points();
+    let keep = "1h,1h,1h".parse().unwrap();
+    let expired = |now| fixture.faulty().catalog().unwrap().expired_by_store(keep, now).unwrap().0;
+    let ahead = Timestamp::now() + Duration::from_hours(9);
+    assert_eq!(expired(ahead), []);
+
+    // Nothing has been written for hours, so only a new file shows the store's time.
+    let earlier = Timestamp::now() - Duration::from_hours(5);
+    let points = fixture.catalog().files.into_iter().map(|file| path(&fixture, &file));
+    let metadata =
+        fs::read_dir(fixture.path("archive/rq")).unwrap().map(|file| file.unwrap().path());
+    for file in points.chain(metadata) {
+        fs::File::open(file).unwrap().set_modified(earlier.into()).unwrap();
+    }
+    assert_eq!(expired(earlier), []);
+    assert_eq!(expired(ahead).len(), 5);
+
+    fixture.store.set(|kind| {
+        if kind == "put" { crate::store::Outcome::Refused } else { crate::store::Outcome::Done }
+    });
+    assert_eq!(expired(ahead).len(), 5);
+}
+
+#[test]
 fn pruning_keeps_the_last_point_that_passed_a_restore_test() {
     let (fixture, points) = six_points();
     let (txid, content) = &points[1];

@@ -117,3 +117,27 @@ fn the_restore_configuration_is_validated() {
     let error = RestoreConfig::read(text, variable).unwrap_err();
     assert_eq!(error.to_string(), INVALID_INTERVAL.replace("\"interval", "\"timeout"));
 }
+
+#[test]
+fn a_small_number_without_a_unit_is_refused_for_backups_and_reported_for_restores() {
+    let text = |keys: &str| {
+        format!(
+            r#"{{"type": "file", "timestamp": true, "interval": "1h", {keys}, "sub": {{"dir": "/a", "name": "b"}}}}"#
+        )
+    };
+    let backup = |keys: &str| BackupConfig::read_without_access(&text(keys), variable);
+    for (key, value) in [("keep_within", "30"), ("Keep_Within", "1.5"), ("interval", "999999999")] {
+        let error = backup(&format!(r#""{key}": {value}"#)).unwrap_err().to_string();
+        let (_, advice) = error.split_once("add a unit, as in ").unwrap();
+        backup(&format!(r#""{key}": {advice}"#)).unwrap();
+    }
+    // A backup does not use the timeout of a restore that shares its file.
+    for keys in [r#""interval": 1000000000"#, r#""interval": "50ms""#, r#""timeout": 30"#] {
+        backup(keys).unwrap();
+    }
+
+    let warning = |keys| RestoreConfig::read(&text(keys), variable).unwrap().timeout_warning;
+    assert!(warning(r#""timeout": 30"#).unwrap().contains(r#"as in "30s""#));
+    assert_eq!(warning(r#""timeout": 30000000000"#), None);
+    assert_eq!(warning(r#""timeout": "500ms""#), None);
+}

@@ -131,14 +131,49 @@ async fn another_cluster_at_the_same_index_is_backed_up() {
         names(folder.path()),
         [".db.gz.preserved.json", "METADATA.json", "db.gz", "db.gz.of-one"]
     );
-    // A cluster that was restored from the backup may replace it.
-    let data = MockDatabase::at(8);
-    *data.cluster.lock().unwrap() = Some("three".to_owned());
-    data.was_restored.store(true, SeqCst);
-    let node = Node::start(&config(folder.path(), ""), &data);
+}
+
+#[tokio::test]
+async fn only_a_restore_of_its_data_lets_another_cluster_replace_a_backup() {
+    use rq_backup::RestoreSource::{Archive, Backup};
+
+    let name = str::to_owned;
+    for (source, is_preserved) in [
+        (Backup { cluster: name("one"), index: 7 }, false),
+        (Backup { cluster: name("one"), index: 6 }, true),
+        (Backup { cluster: name("other"), index: 7 }, true),
+        (Archive { cluster: name("one"), index: 7 }, false),
+        (Archive { cluster: name("one"), index: 9 }, false),
+        (Archive { cluster: name("one"), index: 6 }, true),
+        (Archive { cluster: name("other"), index: 9 }, true),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        back_up_as(folder.path(), "one", 7).await;
+        let data = MockDatabase::of_cluster("two", 2);
+        *data.restored_from.lock().unwrap() = Some(source.clone());
+        let node = Node::start(&config(folder.path(), ""), &data);
+        node.until(|counts| counts.num_uploads_ok == 1).await;
+        assert_eq!(node.backups.status().foreign.is_some(), is_preserved, "{source:?}");
+        node.stop().await;
+        assert_eq!(folder.path().join("made/db.gz.of-one").exists(), is_preserved, "{source:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_clock_that_is_far_ahead_prunes_no_recent_backup() {
+    const CENTURY_SECONDS: i64 = 100 * 365 * 86_400;
+    let folder = tempfile::tempdir().unwrap();
+    let data = MockDatabase::at(1);
+    let more = r#", "timestamp": true, "keep_within": "1d""#;
+    let node = Node::start(&config(folder.path(), more), &data);
     node.until(|counts| counts.num_uploads_ok == 1).await;
+
+    data.seconds.store(CENTURY_SECONDS, SeqCst);
+    data.change.store(2, SeqCst);
+    node.until(|counts| counts.num_uploads_ok == 2).await;
+    node.wait_idle().await;
     node.stop().await;
-    assert_eq!(names(folder.path()).len(), 4);
+    assert_eq!(names(folder.path()).iter().filter(|name| name.ends_with("_db.gz")).count(), 2);
 }
 
 /// Stores a backup as the leader of `cluster`.

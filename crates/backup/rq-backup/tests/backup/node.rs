@@ -12,7 +12,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use rq_backup::{BackupConfig, Backups, Counts, Database};
+use rq_backup::{BackupConfig, Backups, Counts, Database, RestoreSource};
 use tempfile::TempDir;
 use tokio::{sync::watch, task::JoinHandle};
 
@@ -30,13 +30,14 @@ pub(crate) struct MockDatabase {
     pub(crate) reports_damage: AtomicBool,
     /// Whether the node begins to report damage while a copy is made.
     pub(crate) finds_damage: AtomicBool,
-    pub(crate) was_restored: AtomicBool,
+    pub(crate) restored_from: Mutex<Option<RestoreSource>>,
     pub(crate) change: AtomicU64,
     pub(crate) cluster: Mutex<Option<String>>,
     pub(crate) copies: AtomicU64,
     /// The size of the database, excluding its header.
     pub(crate) size: AtomicU64,
-    seconds: AtomicI64,
+    /// How far the clock has advanced.
+    pub(crate) seconds: AtomicI64,
 }
 
 impl MockDatabase {
@@ -77,8 +78,8 @@ impl Database for Handle {
         self.0.cluster.lock().unwrap().clone()
     }
 
-    fn was_restored(&self) -> bool {
-        self.0.was_restored.load(SeqCst)
+    fn restored_from(&self) -> Option<RestoreSource> {
+        self.0.restored_from.lock().unwrap().clone()
     }
 
     fn reports_damage(&self) -> bool {

@@ -15,9 +15,16 @@ use crate::{Context, backup::catalog, command_line};
 
 /// `archive prune`.
 pub(super) async fn prune(context: &Context, catalog: Catalog, keep: Tiers) -> Result<(), Failure> {
+    let is_dry_run = context.global.dry_run;
     let looking = with(&catalog, move |catalog| {
         catalog.remember(&catalog.archive.proof()?.damaged);
-        Ok((catalog.expired(keep, catalog::now())?, catalog.archive.holds()?))
+        // Reading the store's clock takes a write.
+        let expired = if is_dry_run {
+            catalog.expired(keep, catalog::now())?
+        } else {
+            catalog.expired_by_store(keep, catalog::now())?.0
+        };
+        Ok((expired, catalog.archive.holds()?))
     });
     let ((expired, holds), url) = (looking.await?, catalog.archive.to_string());
     let (data, what) = (json!({ "url": url, "removed": expired }), amount(&expired));

@@ -148,6 +148,7 @@ fn failure(archive: &Archive, error: &Error) -> Failure {
         }
         Error::Empty | Error::NoPoint(_) => Exit::NotFound,
         Error::Foreign(_)
+        | Error::Misdated(_)
         | Error::Shrunk
         | Error::OtherOwner { .. }
         | Error::Unencrypted
