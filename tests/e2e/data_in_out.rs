@@ -8,6 +8,7 @@ use std::{
     process::Command,
 };
 
+use rq_api::error::{Code, read_header};
 use rq_tests::{Node, Request, Response};
 use rusqlite::{Connection, types::Value};
 use serde_json::json;
@@ -473,4 +474,21 @@ fn a_schema_as_sqlite3_prints_it_loads_with_its_search_index() {
     assert!(response.status == 200 && !response.text().contains("error"), "{response:?}");
     node.execute(r#"["INSERT INTO w VALUES ('word')"]"#);
     assert_eq!(node.value("SELECT count(*) FROM w('word')"), 1);
+}
+
+#[test]
+fn the_codes_of_a_misplaced_commit_and_boot_are_as_documented() {
+    let cluster = rq_tests::cluster::Cluster::start(2);
+    let (leader, follower) =
+        (cluster.node(cluster.wait_leader()), cluster.node(cluster.a_follower()));
+    for (node, path, body, expected) in [
+        (leader, "/db/query?transaction", r#"["SELECT 1", "COMMIT"]"#, Code::TransactionMisuse),
+        (follower, "/db/query?transaction", r#"["ROLLBACK"]"#, Code::TransactionMisuse),
+        (follower, "/boot", "SQLite format 3", Code::NotLeader),
+    ] {
+        let response = node.post(path, body);
+        let (code, _) = read_header(response.header("x-rq-error").unwrap());
+        assert_eq!(code, Some(expected), "{path} {body}");
+        assert!(expected.statuses().contains(&response.status), "{path} {body}");
+    }
 }

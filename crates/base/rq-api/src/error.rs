@@ -107,7 +107,7 @@ codes! {
         "The node is open but not ready to serve yet."
     LeaderNotFound "leader_not_found" 503 [500] NotDone true
         "The node knows no leader: an election is in progress, or a majority is not reachable."
-    NotLeader "not_leader" 200 [409] NotDone true
+    NotLeader "not_leader" 200 [409 503] NotDone true
         "The node that had to run the request is no longer the leader."
     StaleRead "stale_read" 200 NotDone true
         "The data of this node is older than the read allows."

@@ -253,7 +253,10 @@ impl Reader {
             sink.end(end, started.elapsed());
         }
         if query.transaction && !is_lost {
-            step_once(&mut self.commit)?;
+            let was_ended = self.connection.is_autocommit();
+            step_once(&mut self.commit).map_err(|error| {
+                if was_ended { QueryError::TransactionEnded(error.to_string()) } else { error }
+            })?;
         }
         Ok(())
     }

@@ -79,6 +79,9 @@ pub enum QueryError {
     /// The read transaction could not be begun or ended; SQLite's message.
     #[error("{0}")]
     Transaction(String),
+    /// A statement of the request has ended the read transaction; SQLite's message.
+    #[error("{0}")]
+    TransactionEnded(String),
     /// The pool has closed the connection of a [`Snapshot`](snapshot::Snapshot).
     #[error("the transaction's snapshot was closed")]
     SnapshotClosed,

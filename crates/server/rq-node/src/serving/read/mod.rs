@@ -547,6 +547,7 @@ fn read_error(error: QueryError) -> Error {
             Error::Request(Code::Cancelled, error.to_string())
         }
         QueryError::Transaction(message) => Error::Request(Code::SqliteFailure, message),
+        QueryError::TransactionEnded(message) => Error::Request(Code::TransactionMisuse, message),
         QueryError::Local(fault) => Error::local(&fault),
     }
 }
