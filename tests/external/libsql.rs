@@ -213,7 +213,8 @@ fn orders_in_python() {
 }
 
 /// The application runs the orders 0 to 23, several at once. Each inserts the note `order NUMBER`
-/// twice in one transaction, and rolls back if its number is a multiple of 3.
+/// twice in one transaction, and rolls back if its number is a multiple of 3. By its number modulo
+/// 4, it begins with a plain statement, with `WITH`, with a savepoint, or by creating `order_NUMBER`.
 fn several_transactions(application: &mut Command, recipe: &[&str]) {
     let server = Node::builder().flags(["-limit-lock-wait=5m"]).start();
     server.execute(r#"["CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL)"]"#);
@@ -224,6 +225,9 @@ fn several_transactions(application: &mut Command, recipe: &[&str]) {
     let expected: Vec<_> = committed.map(|number| json!([number, 2])).collect();
     let orders = "SELECT 0 + substr(text, 7), count(*) FROM notes GROUP BY 1 ORDER BY 1";
     assert_eq!(server.rows(orders), expected, "{recipe:?}");
+    let tables =
+        "SELECT group_concat(name, ' ' ORDER BY name) FROM sqlite_schema WHERE name GLOB 'order_*'";
+    assert_eq!(server.value(tables), "order_11 order_19 order_23 order_7", "{recipe:?}");
 }
 
 /// A migration that rebuilds a parent table keeps the rows of its child.

@@ -4,18 +4,25 @@ import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import { mentions } from "./scenario.ts";
 
-/** Adds a note within a transaction. */
-type Insert = (text: string) => Promise<unknown>;
+/** Runs a statement within a transaction. */
+type Execute = (sql: string) => Promise<unknown>;
 
 /** Runs `work` in one transaction of a library. */
-export type Transaction = (work: (insert: Insert) => Promise<void>) => Promise<unknown>;
+export type Transaction = (work: (execute: Execute) => Promise<void>) => Promise<unknown>;
 
 async function order(transaction: Transaction, number: number): Promise<void> {
   const isCancelled = number % 3 === 0;
-  const result = transaction(async (insert) => {
-    await insert(`order ${number}`);
+  const insert = `INSERT INTO notes (text) VALUES ('order ${number}')`;
+  const beginnings = [
+    [insert],
+    [`WITH unused AS (SELECT 1) ${insert}`],
+    ["SAVEPOINT first", insert, "RELEASE first"],
+    [`CREATE TABLE order_${number} (a)`, insert],
+  ];
+  const result = transaction(async (execute) => {
+    for (const sql of beginnings[number % 4]) await execute(sql);
     await setTimeout(5);
-    await insert(`order ${number}`);
+    await execute(insert);
     if (isCancelled) throw new Error("cancelled");
   });
   await (isCancelled ? assert.rejects(result, mentions("cancelled")) : result);

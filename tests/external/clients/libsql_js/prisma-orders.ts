@@ -8,5 +8,5 @@ import { url } from "./scenario.ts";
 const prisma = new PrismaClient({ adapter: new PrismaLibSql({ url: `${url}/begin/immediate/` }) });
 const options = { timeout: 120_000, maxWait: 120_000 };
 
-await runOrders((work) => prisma.$transaction((tx) => work((text) => tx.note.create({ data: { text } })), options));
+await runOrders((work) => prisma.$transaction((tx) => work((sql) => tx.$executeRawUnsafe(sql)), options));
 await prisma.$disconnect();

@@ -3,14 +3,11 @@
 import { createClient } from "@libsql/client";
 import { LibsqlDialect } from "@libsql/kysely-libsql";
 import { drizzle } from "drizzle-orm/libsql";
-import { sqliteTable, text } from "drizzle-orm/sqlite-core";
-import { Kysely } from "kysely";
+import { CompiledQuery, Kysely } from "kysely";
 import { db as knex } from "./knex-database.ts";
 import { runOrders, type Transaction } from "./orders.ts";
 import { url } from "./scenario.ts";
 import { connect } from "./typeorm-database.ts";
-
-const INSERT = "INSERT INTO notes (text) VALUES (?)";
 
 const recipes: Record<string, () => Promise<Transaction>> = {
   client: async () => {
@@ -18,7 +15,7 @@ const recipes: Record<string, () => Promise<Transaction>> = {
     return async (work) => {
       const tx = await client.transaction("write");
       try {
-        await work((text) => tx.execute({ sql: INSERT, args: [text] }));
+        await work((sql) => tx.execute(sql));
         await tx.commit();
       } finally {
         tx.close();
@@ -26,19 +23,17 @@ const recipes: Record<string, () => Promise<Transaction>> = {
     };
   },
   drizzle: async () => {
-    const notes = sqliteTable("notes", { text: text().notNull() });
     const db = drizzle({ connection: { url } });
-    return (work) => db.transaction((tx) => work(async (text) => await tx.insert(notes).values({ text })));
+    return (work) => db.transaction((tx) => work(async (sql) => await tx.run(sql)));
   },
   kysely: async () => {
     const db = new Kysely<{ notes: { text: string } }>({ dialect: new LibsqlDialect({ url }) });
-    return (work) =>
-      db.transaction().execute((tx) => work((text) => tx.insertInto("notes").values({ text }).execute()));
+    return (work) => db.transaction().execute((tx) => work((sql) => tx.executeQuery(CompiledQuery.raw(sql))));
   },
-  knex: async () => (work) => knex.transaction((tx) => work(async (text) => await tx("notes").insert({ text }))),
+  knex: async () => (work) => knex.transaction((tx) => work(async (sql) => await tx.raw(sql))),
   typeorm: async () => {
     const source = await connect([]);
-    return (work) => source.transaction((manager) => work((text) => manager.query(INSERT, [text])));
+    return (work) => source.transaction((manager) => work((sql) => manager.query(sql)));
   },
 };
 

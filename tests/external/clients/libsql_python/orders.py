@@ -18,21 +18,37 @@ from sqlalchemy.orm import Session
 
 import async_database
 import database
+from scenario import check
 
 ORDERS = range(24)
 INSERT = "INSERT INTO notes (text) VALUES (:text)"
+# A read must begin no transaction, or the later write would conflict with those of other orders.
+READ = "WITH n AS (SELECT replace(text, 'into', '') /* update */ FROM notes) SELECT count(*) FROM n"
+BEGINNINGS = [
+    [READ, INSERT],
+    [f"-- it's first\nwith unused AS (SELECT 1) {INSERT}"],
+    ["SAVEPOINT first", READ, INSERT, "RELEASE first"],
+    ["CREATE TABLE order_NUMBER (a)", INSERT],
+]
 
 
-def place(number: int, insert: Callable[[dict[str, str]], object]) -> bool:
+def place(number: int, execute: Callable[[str, dict[str, str]], object]) -> bool:
     """Writes both rows of an order, and returns whether to commit them."""
-    insert({"text": f"order {number}"})
-    time.sleep(0.005)
-    insert({"text": f"order {number}"})
+    for sql in [*BEGINNINGS[number % 4], INSERT]:
+        execute(sql.replace("NUMBER", str(number)), {"text": f"order {number}"} if ":text" in sql else {})
+        time.sleep(0.005)
     return number % 3 != 0
 
 
 def place_in_session(number: int, session: Session) -> None:
-    if place(number, lambda row: session.execute(text(INSERT), row)):
+    if number % 8 == 2:
+        with session.begin_nested():
+            session.execute(text(INSERT), {"text": f"order {number}"})
+        session.execute(text(INSERT), {"text": f"order {number}"})
+        should_commit = number % 3 != 0
+    else:
+        should_commit = place(number, lambda sql, row: session.execute(text(sql), row))
+    if should_commit:
         session.commit()
     else:
         session.rollback()
@@ -45,7 +61,7 @@ def run_in_threads(order: Callable[[int], None]) -> None:
 
 def with_driver(number: int) -> None:
     connection = database.connect()
-    if place(number, lambda row: connection.execute(INSERT, row)):
+    if place(number, connection.execute):
         connection.commit()
     else:
         connection.rollback()
@@ -88,3 +104,11 @@ match sys.argv[3]:
             run_with_flask(instance)
     case _:
         asyncio.run(run_with_asyncio())
+
+with database.engine.connect().execution_options(isolation_level="AUTOCOMMIT") as autocommitting:
+    autocommitting.execute(text("CREATE TABLE autocommitted (a)"))
+with database.engine.connect() as connection:
+    connection.execute(text("PRAGMA user_version = 7"))
+    connection.rollback()
+    check(connection.scalar(text("PRAGMA user_version")), 0)
+    check(connection.scalar(text("SELECT count(*) FROM autocommitted")), 0)

@@ -9,8 +9,6 @@ import (
 	"gorm.io/gorm"
 )
 
-const insertNote = "INSERT INTO notes (text) VALUES (?)"
-
 var errCancelled = errors.New("cancelled")
 
 // runOrders runs 24 transactions at once, with GORM or with plain database/sql. Every third rolls back; see
@@ -33,7 +31,7 @@ func runOrders(db *gorm.DB, library string) {
 
 func orderWithGorm(db *gorm.DB, number int) error {
 	return db.Transaction(func(tx *gorm.DB) error {
-		return place(number, func(text string) { check(tx.Exec(insertNote, text).Error) })
+		return place(number, func(sql string) { check(tx.Exec(sql).Error) })
 	})
 }
 
@@ -43,8 +41,8 @@ func orderWithSQL(db *gorm.DB, number int) error {
 	tx, err := pool.Begin()
 	check(err)
 	defer tx.Rollback()
-	err = place(number, func(text string) {
-		_, err := tx.Exec(insertNote, text)
+	err = place(number, func(sql string) {
+		_, err := tx.Exec(sql)
 		check(err)
 	})
 	if err != nil {
@@ -53,10 +51,19 @@ func orderWithSQL(db *gorm.DB, number int) error {
 	return tx.Commit()
 }
 
-func place(number int, insert func(text string)) error {
-	insert(fmt.Sprint("order ", number))
+func place(number int, execute func(sql string)) error {
+	insert := fmt.Sprintf("INSERT INTO notes (text) VALUES ('order %d')", number)
+	beginnings := [][]string{
+		{insert},
+		{"WITH unused AS (SELECT 1) " + insert},
+		{"SAVEPOINT first", insert, "RELEASE first"},
+		{fmt.Sprintf("CREATE TABLE order_%d (a)", number), insert},
+	}
+	for _, sql := range beginnings[number%4] {
+		execute(sql)
+	}
 	time.Sleep(5 * time.Millisecond)
-	insert(fmt.Sprint("order ", number))
+	execute(insert)
 	if number%3 == 0 {
 		return errCancelled
 	}

@@ -45,9 +45,15 @@ async fn run_orders(database: &Database) -> Result {
         let connection = database.connect()?;
         orders.spawn(async move {
             let order = connection.transaction().await?;
-            for _ in 0..2 {
-                let text = format!("order {number}");
-                order.execute("INSERT INTO notes (text) VALUES (?)", [text]).await?;
+            let insert = format!("INSERT INTO notes (text) VALUES ('order {number}')");
+            let beginning = match number % 4 {
+                0 => insert.clone(),
+                1 => format!("WITH unused AS (SELECT 1) {insert}"),
+                2 => format!("SAVEPOINT first; {insert}; RELEASE first"),
+                _ => format!("CREATE TABLE order_{number} (a); {insert}"),
+            };
+            for sql in beginning.split(';').chain([insert.as_str()]) {
+                order.execute(sql, ()).await?;
             }
             if number % 3 == 0 { order.rollback().await } else { order.commit().await }
         });
