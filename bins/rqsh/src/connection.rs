@@ -130,7 +130,6 @@ impl Connection {
     /// # Errors
     /// A thread cannot be started.
     pub(crate) fn new(client: Client, timeout: Option<Duration>) -> Result<Self, Failure> {
-        signals::install()?;
         // The worker thread notices when a server closes an idle connection.
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
@@ -373,7 +372,8 @@ impl Connection {
         }
     }
 
-    /// Names the long write for which a statement that begins now waits, until the future is dropped.
+    /// Names the long write, or the lack of a leader, that holds up a statement which begins now,
+    /// until the future is dropped.
     pub(crate) async fn explain_wait(&self) -> Infallible {
         let (began, mut last_index) = (Instant::now(), None);
         let watching = long_write::watch(
@@ -388,7 +388,11 @@ impl Connection {
                 }
             },
         );
-        Box::pin(watching).await
+        let reporting = long_write::report_lost_leader(|| Some(&self.client), say);
+        tokio::select! {
+            never = Box::pin(watching) => never,
+            never = Box::pin(reporting) => never,
+        }
     }
 
     /// Refreshes the member list in the background if it is stale.

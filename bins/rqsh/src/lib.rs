@@ -70,7 +70,7 @@ use rq_terminal::{
     level::ReadLevel,
     profile,
     settings::Settings,
-    signals::Signal,
+    signals::{self, Signal},
     terminal::Consent,
 };
 
@@ -121,6 +121,8 @@ pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
 
 /// Runs the prompt or the given sources, and returns the exit code set by `.exit`.
 fn start(cli: &Cli, mut sources: Vec<ScriptSource>, is_rqlite: bool) -> Result<u8, Failure> {
+    // The prompt for a password already needs the handlers.
+    signals::install()?;
     let is_screen = io::stdout().is_terminal();
     let is_interactive = !cli.batch && sources.is_empty() && io::stdin().is_terminal() && is_screen;
     let mut access = access(cli)?;

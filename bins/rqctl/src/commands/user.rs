@@ -200,7 +200,10 @@ fn new_password(
 
 fn prompt(user: &str) -> Result<String, Failure> {
     let ask = |label: &str| {
-        terminal::ask_password(label).map_err(|_| {
+        terminal::ask_password(label).map_err(|failure| {
+            if failure.exit != Exit::Unauthorized {
+                return failure;
+            }
             let message = format!("no password for {user}: use --generate or --password-from FILE");
             Failure::new(Exit::Usage, message)
         })

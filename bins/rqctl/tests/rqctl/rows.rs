@@ -5,6 +5,7 @@ use std::{
     process::{Command, Stdio},
 };
 
+use rq_terminal::failure::Exit;
 use serde_json::{Value, json};
 
 use crate::{
@@ -321,4 +322,58 @@ fn an_interrupted_load_reports_its_exact_progress() {
         rows + 1
     );
     assert!(rows < 20_000 && ended.stderr.contains(&expected), "{rows}: {ended:?}");
+}
+
+/// A mock node that responds to no write. It has a leader unless `is_leaderless`.
+fn holding_node(is_leaderless: bool, allows_readiness: bool) -> Server {
+    Server::start(move |seen| {
+        let is_probe = seen.body == br#"["SELECT 1"]"#;
+        let no_leader = "503 Service Unavailable\nServer: rqd/0.11.0\nX-Rq-Error: leader_not_found; outcome=not-done";
+        match seen.line.split('?').next().unwrap() {
+            "POST /db/execute" | "POST /db/load" => vec![Step::Hold],
+            "GET /readyz" if !allows_readiness => http_response("401 Unauthorized", ""),
+            "GET /readyz" if is_leaderless => {
+                http_response(no_leader, "[+]node ok\n[+]leader does not exist")
+            }
+            "POST /db/query" if is_probe && is_leaderless => {
+                http_response(no_leader, "leader not found")
+            }
+            _ => play(seen, COLUMNS),
+        }
+    })
+}
+
+#[test]
+fn tier2_a_load_waits_for_a_long_write_but_not_for_a_cluster_without_a_leader() {
+    let home = home();
+    fs::write(home.path().join("a.csv"), "id\n1\n").unwrap();
+    let start = |node: &Server, log: &str, more: &[&str]| {
+        let words = [&["load", "a.csv", "--table", "t", "--host", &node.address], more].concat();
+        let stderr = fs::File::create(home.path().join(log)).unwrap();
+        program(home.path(), &words).stderr(stderr).spawn().unwrap()
+    };
+    let said = |log: &str| fs::read_to_string(home.path().join(log)).unwrap();
+    let nodes = [(false, true), (false, false), (true, true), (true, false)]
+        .map(|(is_leaderless, allows_readiness)| holding_node(is_leaderless, allows_readiness));
+    let waiting = [
+        start(&nodes[0], "working", &[]),
+        start(&nodes[1], "restricted", &[]),
+        start(&nodes[2], "patient", &["--timeout", "1h"]),
+    ];
+    let ending = [("lost", &nodes[2]), ("lost-restricted", &nodes[3])]
+        .map(|(log, node)| (log, start(node, log, &[])));
+
+    for (log, mut load) in ending {
+        assert_eq!(load.wait().unwrap().code(), Some(Exit::OutcomeUnknown as i32), "{}", said(log));
+        assert!(
+            said(log).contains("no leader") && said(log).contains("Lines 2 to 2 may or may not")
+        );
+    }
+    deadline::wait_until(|| said("patient").contains("still waiting: the cluster has no leader"));
+    for mut load in waiting {
+        assert_eq!(load.try_wait().unwrap(), None);
+        load.kill().unwrap();
+        load.wait().unwrap();
+    }
+    assert!(!said("working").contains("leader") && !said("restricted").contains("leader"));
 }

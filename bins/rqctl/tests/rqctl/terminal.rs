@@ -8,7 +8,7 @@ use std::{
 use portable_pty::CommandBuilder;
 
 use super::*;
-use crate::pseudo_terminal::{PseudoTerminal, TIMEOUT};
+use crate::pseudo_terminal::{PseudoTerminal, TIMEOUT, signal_at_prompt};
 
 /// The program running on a pseudo-terminal.
 struct Terminal {
@@ -162,4 +162,34 @@ fn a_transfer_shows_its_progress() {
     let last: Value = serde_json::from_str(ended.stderr.lines().last().unwrap()).unwrap();
     let expected = json!({ "progress": "sending", "bytes": 20_480_000, "total_bytes": 20_480_000 });
     assert_eq!((ended.code, last), (Some(0), expected), "{ended:?}");
+}
+
+#[test]
+fn a_signal_at_a_prompt_leaves_the_terminal_as_it_was() {
+    let server = MockCluster::new(2, &[]).start();
+    for (words, prompt) in [
+        ("--user admin node drain 1", "Password for admin"),
+        ("--user admin backup create copy", "Password for admin"),
+        ("--user admin status", "Password for admin"),
+        ("leader stepdown", "Continue?"),
+    ] {
+        let command =
+            format!("'{}' --host {} {words}", env!("CARGO_BIN_EXE_rqctl"), server.address);
+        for screen in signal_at_prompt(&command, prompt, &["INT", "TERM", "HUP"]) {
+            assert!(!screen.contains("may still take effect"), "{words}: {screen}");
+        }
+    }
+}
+
+#[test]
+fn a_typed_password_can_be_edited_and_is_not_shown() {
+    let (home, server) = (home(), MockCluster::new(2, &[]).start());
+    let words = ["--user", "a", "api", "GET", "/status", "--host", &server.address];
+    let mut terminal = Terminal::start(&home, &words);
+    terminal.expect("Password for a: ");
+    terminal.program.type_keys("wrong\x15s\u{e9}crex\x7ft\r");
+    assert_eq!(terminal.program.wait(), Some(0));
+    assert!(!terminal.program.screen.lock().unwrap().contains("cre"));
+    // This is the user and the password in Base64.
+    assert!(format!("{:?}", server.seen()).contains("YTpzw6ljcmV0"));
 }

@@ -17,7 +17,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    modes::PromptGuard,
+};
 use rustyline::{
     Changeset, Config, Context, Editor, Helper,
     completion::{Completer, Pair},
@@ -58,6 +61,18 @@ type LineEditor = Editor<EditorHelper, SharedHistory>;
 const OPEN_TRANSACTION_WARNING: &str =
     "a transaction is open: COMMIT commits its statements, Ctrl-D again exits and discards them";
 
+/// Reads a line, which has the `initial` text before and after the cursor.
+fn read_line(
+    editor: &mut LineEditor,
+    prompt: &str,
+    initial: (&str, &str),
+) -> rustyline::Result<String> {
+    /// The editor turns on bracketed paste.
+    const BRACKETED_PASTE_OFF: &str = "\x1b[?2004l";
+    let _guard = PromptGuard::begin(BRACKETED_PASTE_OFF);
+    editor.readline_with_initial(prompt, initial)
+}
+
 /// Reads and runs the user's input until the user exits.
 ///
 /// # Errors
@@ -78,7 +93,7 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
         prepare(&mut editor, shell, &typed);
         let (left, right) = std::mem::take(&mut begun);
         keys.begin_line(!script.is_idle(), shell.options.has_vi_keys);
-        let line = editor.readline_with_initial(&prompt(shell, &script), (&left, &right));
+        let line = read_line(&mut editor, &prompt(shell, &script), (&left, &right));
         keys.end_line();
         let line = match line {
             Ok(line) => keys.take_pasted().unwrap_or(line),

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 
 use crate::{
     deadline, home, play,
-    pseudo_terminal::{PseudoTerminal, TIMEOUT},
+    pseudo_terminal::{PseudoTerminal, TIMEOUT, signal_at_prompt},
     server::{Seen, Server, Step, http_response},
 };
 
@@ -905,4 +905,12 @@ fn the_cursor_shape_shows_the_vi_mode() {
     terminal.type_keys("\r");
     terminal.expect("1 row, ");
     assert_eq!(statements(&node), ["SELECT 'fixed';"]);
+}
+
+#[test]
+fn a_signal_at_a_prompt_leaves_the_terminal_as_it_was() {
+    let node = Server::start(interactive_node);
+    let command = format!("'{}' {}", env!("CARGO_BIN_EXE_rqsh"), node.address);
+    signal_at_prompt(&command, "weak", &["TERM", "HUP"]);
+    signal_at_prompt(&format!("{command} --user admin"), "Password for", &["INT", "TERM", "HUP"]);
 }

@@ -1,6 +1,7 @@
 //! Runs a program on a pseudo-terminal. The tests of `rqctl` use this file too.
 
 use std::{
+    env, fs,
     io::{Read, Write},
     sync::{Arc, Mutex},
     thread,
@@ -8,6 +9,8 @@ use std::{
 };
 
 use portable_pty::{Child, CommandBuilder, PtySize, native_pty_system};
+
+use crate::deadline;
 
 /// How long a test waits for expected output, or for the program to exit.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
@@ -72,4 +75,42 @@ fn collect(mut output: impl Read, screen: &Mutex<String>) {
             pending.clear();
         }
     }
+}
+
+/// Sends each of the `signals` to a command at its `prompt`, and checks that the
+/// terminal has its former modes afterwards. Returns what each run has printed.
+pub(crate) fn signal_at_prompt(command: &str, prompt: &str, signals: &[&str]) -> Vec<String> {
+    let run = |signal: &&str| {
+        let home = tempfile::tempdir().unwrap();
+        let read = |name: &str| fs::read_to_string(home.path().join(name)).unwrap_or_default();
+        let script = format!(
+            "trap : INT; tty > tty; stty -g > before; sh -c 'echo $$ > pid; exec \"$@\"' sh {command}; \
+             stty -g > after"
+        );
+        let mut shell = CommandBuilder::new("/bin/sh");
+        shell.args(["-c", &script]);
+        shell.env_clear();
+        shell.env("PATH", env::var_os("PATH").unwrap());
+        shell.env("HOME", home.path());
+        shell.env("TERM", "xterm");
+        shell.cwd(home.path());
+        let mut terminal = PseudoTerminal::start(shell);
+
+        let shell = |script: &str| {
+            let output = deadline::command("sh").args(["-c", script]).current_dir(&home).output();
+            String::from_utf8(output.unwrap().stdout).unwrap()
+        };
+        deadline::wait_until(|| terminal.screen.lock().unwrap().contains(prompt));
+        deadline::wait_until(|| shell("stty -g < $(cat tty)") != read("before"));
+        if *signal == "INT" {
+            terminal.type_keys("\x03");
+        } else {
+            shell(&format!("kill -s {signal} $(cat pid)"));
+        }
+
+        terminal.wait();
+        assert_eq!(read("after"), read("before"), "{signal} for {command}");
+        terminal.screen.lock().unwrap().clone()
+    };
+    signals.iter().map(run).collect()
 }

@@ -2,7 +2,10 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::OnceLock,
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -38,6 +41,8 @@ pub struct Context {
     client: Option<Client>,
     /// The first client that the command has used.
     used_client: OnceLock<Client>,
+    /// Whether the command has used a client without the default timeout.
+    may_wait_long: AtomicBool,
     /// See [`ShellSession::production`].
     pub(crate) production: Option<String>,
     /// See [`ShellSession::pragmas`].
@@ -64,6 +69,7 @@ impl Context {
             consent,
             client: None,
             used_client: OnceLock::new(),
+            may_wait_long: AtomicBool::new(false),
             production: None,
             pragmas: Vec::new(),
         }
@@ -101,7 +107,7 @@ impl Context {
     }
 
     /// Runs a command. If that takes long while a long write runs, says so, also in a failure that
-    /// the write may have caused.
+    /// the write may have caused. Also says when a long wait is for a cluster without a leader.
     ///
     /// # Errors
     /// The command fails.
@@ -121,9 +127,14 @@ impl Context {
                 current = write;
             },
         );
+        let waiting_client = || {
+            if self.may_wait_long.load(Ordering::Relaxed) { self.used_client.get() } else { None }
+        };
+        let reporting = long_write::report_lost_leader(waiting_client, |text| self.say(text));
         let result = tokio::select! {
             biased;
             result = command => result,
+            never = Box::pin(reporting) => match never {},
             never = Box::pin(watching) => match never {},
         };
         result.map_err(|mut failure| {
@@ -198,6 +209,7 @@ impl Context {
 
     /// Returns a client for long operations: it has no total timeout unless `--timeout` sets one.
     pub fn without_default_timeout(&self, client: &Client) -> Client {
+        self.may_wait_long.store(true, Ordering::Relaxed);
         long_write::waiting_client(client, self.global.timeout)
     }
 

@@ -4,7 +4,8 @@
 //! read [`level`]. [`terminal`] prints messages and prompts, escaping control characters. [`report`] prints a command's
 //! result in the requested format, and [`results`] extracts rows from a response. [`progress`] shows the progress of a
 //! transfer, and [`status_line`] that of everything else. [`long_write`] explains a wait, [`cancel`] ends a write, and
-//! [`failure`] maps errors to exit codes. [`interruption`] stops a command after one of the [`signals`].
+//! [`failure`] maps errors to exit codes. [`interruption`] stops a command after one of the [`signals`], and
+//! [`modes`] then puts the terminal back.
 
 pub mod keyring;
 pub mod level;
@@ -18,6 +19,7 @@ mod passwords;
 
 pub mod cancel;
 pub mod long_write;
+pub mod modes;
 pub mod progress;
 pub mod report;
 pub mod results;

@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     failure::{Exit, Failure},
+    modes,
     terminal::say,
 };
 
@@ -65,6 +66,7 @@ impl Signal {
 
     /// Ends the process by this signal, so that a loop in the calling shell ends too.
     pub fn end_process(self) -> ! {
+        modes::restore();
         // The first process of a container is immune to the default actions.
         if process::id() != 1 {
             drop(low_level::emulate_default_handler(self.number()));
@@ -196,6 +198,7 @@ fn end_blocked_command(signal: Signal, is_repeated: bool, renewals: u64) {
     if state.renewals == renewals && (is_repeated || !state.needs_cleanup) {
         state.end_process_if_trivial(signal);
         let failure = state.failure(signal);
+        modes::restore();
         say(&failure.message);
         low_level::exit(failure.exit as i32);
     }
@@ -241,6 +244,19 @@ pub fn set_action(signal: Signal, action: Action) -> Action {
 /// From now on, `signal` cancels the token where it would end the process, however often it arrives.
 pub fn survive(signal: Signal) {
     state().is_survived[signal as usize] = true;
+}
+
+/// Stops a prompt if a signal is pending. A command without cleanup ends by that signal.
+///
+/// # Errors
+/// A signal is pending, and stays so.
+pub(crate) fn check_at_prompt() -> Result<(), Failure> {
+    let state = state();
+    let Some(signal) = state.pending else { return Ok(()) };
+    if !state.is_survived[signal as usize] {
+        state.end_process_if_trivial(signal);
+    }
+    Err(signal.failure())
 }
 
 /// Whether the current command has received a signal.
