@@ -39,26 +39,13 @@ pub(super) struct TableKey {
 impl Queries {
     /// The condition that the statement changes a row.
     pub(super) fn matches(&self) -> String {
-        let Some(from) = self.statement.from.as_ref().filter(|_| self.computes_whole_subquery)
-        else {
-            return self.matches_for_each_row();
-        };
-
-        // This subquery does not refer to the outer row, so a search computes it only once.
-        let condition = self.statement.condition.as_deref().unwrap_or("1");
-        let columns = self.columns();
-        format!(
-            "({}) IN (SELECT {} FROM {from}, {} WHERE {condition})",
-            self.collated(&columns, ""),
-            columns.join(", "),
-            self.target()
-        )
-    }
-
-    /// Like [`Self::matches`], but SQLite evaluates the `FROM` clause again for each row.
-    pub(super) fn matches_for_each_row(&self) -> String {
         let condition = self.statement.condition.as_deref().unwrap_or("1");
         match &self.statement.from {
+            // SQLite runs the first subquery of FROM again for each row. It computes any later one
+            // once, and indexes the result.
+            Some(from) if self.computes_whole_subquery => {
+                format!("EXISTS (SELECT 1 FROM (SELECT 1) CROSS JOIN {from} WHERE {condition})")
+            }
             Some(from) => format!("EXISTS (SELECT 1 FROM {from} WHERE {condition})"),
             None => format!("({condition})"),
         }

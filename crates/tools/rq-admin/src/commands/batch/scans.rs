@@ -20,14 +20,38 @@ use crate::commands::paced::connection::{Connection, RequestError, Rows, integer
 /// A scan of fewer rows costs little beside the batch itself.
 const LARGE_TABLE_ROWS: i64 = 1000;
 
+/// How many rows are examined to find out whether a value is frequent.
+const SAMPLE_ROWS: i64 = 100_000;
+
 /// The steps of a query plan that compute a whole subquery once for each statement.
 const WHOLE_SUBQUERIES: [&str; 4] =
     ["MATERIALIZE", "CO-ROUTINE", "LIST SUBQUERY", "SCALAR SUBQUERY"];
 
-/// A table that a batch reads in full.
+/// A table that a batch reads in full, or in a large part.
 struct Scan {
     table: String,
+    /// If not empty, the batch reads only the rows that have one value in these columns.
+    equal_columns: Vec<String>,
     warning: String,
+}
+
+impl Scan {
+    /// A query for the number of rows that the scan can read, up to [`LARGE_TABLE_ROWS`].
+    fn count_query(&self) -> String {
+        let table = quote_identifier(&self.table);
+        if self.equal_columns.is_empty() {
+            return format!(
+                "SELECT count(*) FROM (SELECT 1 FROM {table} LIMIT {LARGE_TABLE_ROWS})"
+            );
+        }
+
+        let columns = Vec::from_iter(self.equal_columns.iter().map(|name| quote_identifier(name)));
+        let (list, not_null) = (columns.join(", "), columns.join(" NOTNULL AND "));
+        format!(
+            "SELECT min(ifnull(max(size), 0), {LARGE_TABLE_ROWS}) FROM (SELECT count(*) AS size \
+             FROM (SELECT {list} FROM {table} LIMIT {SAMPLE_ROWS}) WHERE {not_null} NOTNULL GROUP BY {list})"
+        )
+    }
 }
 
 /// A row of `EXPLAIN QUERY PLAN`.
@@ -61,14 +85,13 @@ pub(super) async fn warnings(
     write.sql = write.sql.replacen(&marker("0"), "EXPLAIN QUERY PLAN", 1);
     let steps = plan_steps(connection.read_one(write, QUERY_TIMEOUT).await?);
     scans.extend(statement_scans(queries, &tables, &steps));
+    scans.extend(repeated_searches(queries, &tables, &steps));
 
     let (mut warnings, mut seen) = (Vec::new(), BTreeSet::new());
-    for Scan { table, warning } in scans {
-        let name = quote_identifier(&table);
-        let count = format!("SELECT count(*) FROM (SELECT 1 FROM {name} LIMIT {LARGE_TABLE_ROWS})");
-        let [count] = connection.read([&count], QUERY_TIMEOUT).await?;
-        if integer(&count)? == LARGE_TABLE_ROWS && seen.insert(warning.clone()) {
-            warnings.push(warning);
+    for scan in scans {
+        let [count] = connection.read([&scan.count_query()], QUERY_TIMEOUT).await?;
+        if integer(&count)? == LARGE_TABLE_ROWS && seen.insert(scan.warning.clone()) {
+            warnings.push(scan.warning);
         }
     }
     Ok(warnings)
@@ -114,7 +137,11 @@ async fn foreign_key_scans(
                         child.name,
                         index_advice(child, &constraint.columns)
                     );
-                    scans.push(Scan { table: child.name.clone(), warning });
+                    scans.push(Scan {
+                        table: child.name.clone(),
+                        equal_columns: Vec::new(),
+                        warning,
+                    });
                 }
             }
         }
@@ -178,9 +205,61 @@ fn statement_scans(queries: &Queries, tables: &[TableDefinition], steps: &[PlanS
                 )
             }
         };
-        scans.push(Scan { table: table.name.clone(), warning });
+        scans.push(Scan { table: table.name.clone(), equal_columns: Vec::new(), warning });
     }
     scans
+}
+
+/// The searches in an index that do not depend on the rows of a batch, so that each batch repeats them.
+fn repeated_searches(
+    queries: &Queries,
+    tables: &[TableDefinition],
+    steps: &[PlanStep],
+) -> Vec<Scan> {
+    let statement = &queries.statement;
+    let target = statement.alias.as_ref().unwrap_or(&statement.table);
+    let is_target = |step: &PlanStep| {
+        let name = step.detail.split_once(' ').map(|(_, rest)| leading_name(rest));
+        step.parent == 0 && name.is_some_and(|name| name.eq_ignore_ascii_case(target))
+    };
+    let target_position = steps.iter().position(is_target).unwrap_or(0);
+
+    let words = reading_words(queries);
+    let mut scans = Vec::new();
+    for (position, step) in steps.iter().enumerate() {
+        let is_outer_loop = step.parent == 0 && position < target_position;
+        if !is_outer_loop && !runs_once(steps, step) || scanned_name(&step.detail).is_some() {
+            continue;
+        }
+        let Some(rest) = step.detail.strip_prefix("SEARCH ") else { continue };
+        let Some((_, terms)) = rest.rsplit_once(" (") else { continue };
+        let name = leading_name(rest).to_ascii_lowercase();
+        let Some(table) = resolve(&words, tables, &name) else { continue };
+
+        // The terms are like `a=? AND b>?)`. A lookup of a row ID has none that names a column.
+        let terms = terms.trim_end_matches(" LEFT-JOIN").trim_end_matches(')');
+        let equal = terms.split(" AND ").filter_map(|term| term.strip_suffix("=?"));
+        let equal_columns: Vec<_> = equal.map(str::to_owned).collect();
+        let is_column = |name: &String| table.columns.iter().any(|column| column.name == *name);
+        if equal_columns.iter().all(is_column) {
+            let warning = format!(
+                "every batch repeats a search that can read much of {} while other writes wait. \
+                 To avoid that, store its result in a table with a primary key, and read that table",
+                table.name
+            );
+            scans.push(Scan { table: table.name.clone(), equal_columns, warning });
+        }
+    }
+    scans
+}
+
+/// Whether the closest subquery around a step is computed whole, and not for each row.
+fn runs_once(steps: &[PlanStep], step: &PlanStep) -> bool {
+    match steps.iter().find(|other| other.id == step.parent && other.id < step.id) {
+        Some(parent) if WHOLE_SUBQUERIES.iter().any(|kind| parent.detail.starts_with(kind)) => true,
+        Some(parent) if !parent.detail.starts_with("CORRELATED") => runs_once(steps, parent),
+        _ => false,
+    }
 }
 
 fn plan_steps(rows: Rows) -> Vec<PlanStep> {
@@ -237,7 +316,7 @@ fn reading_words(queries: &Queries) -> Vec<Word> {
     let mut found = words(statement.assignments.as_deref().unwrap_or_default());
     found.retain(|word| word.depth > 0);
     found.extend(words(&statement.with));
-    found.extend(words(&queries.matches_for_each_row()));
+    found.extend(words(&queries.matches()));
     let mut views: Vec<&SchemaObject> =
         queries.objects.iter().filter(|object| object.kind == ObjectKind::View).collect();
     while let Some(position) = views
