@@ -1,6 +1,7 @@
 //! `rqctl batch` and `.batch`: plans, continuing and undoing a job, and where batches are suggested.
 
 mod as_it_runs;
+mod cost;
 mod faults;
 mod scans;
 mod search;
@@ -357,10 +358,44 @@ fn a_file_is_read_as_load_reads_it() {
         assert_eq!(node.value("SELECT group_concat(v) FROM t"), "early", "{source}");
     }
 
-    desk.expect("rqctl batch --yes \"$(cat returns.sql)\"", 8, "use --file");
+    desk.expect("rqctl batch --yes \"$(cat returns.sql)\"", 8, "with a line feed");
+
+    // With one line feed, the comment would hide the condition.
+    fs::write(desk.path("mixed.sql"), format!("{script}\n")).unwrap();
+    for command in ["rqctl batch --yes --file", "rqctl load --yes", "rqsh -f", "rqsh <"] {
+        desk.expect(
+            &format!("{command} mixed.sql"),
+            8,
+            ":1: a comment ends with a carriage return",
+        );
+    }
+    assert_eq!(node.value("SELECT group_concat(v) FROM t"), "early");
+
+    // A dump repeats such a comment of the schema, and must load.
+    execute(&node, "CREATE TABLE u (a -- one\rtwo\n, b)");
+    desk.ok("rqctl backup create - --format sql > dump.sql");
+    execute(&node, "DROP TABLE t; DROP TABLE u");
+    desk.ok("rqsh -f dump.sql");
+    assert_eq!(node.value("SELECT count(*) FROM pragma_table_info('u')"), 2);
 
     // The checks of a drill are a script too.
     fs::write(desk.path("checks.sql"), "SELECT 1; -- passes\rSELECT 0;\r").unwrap();
     desk.ok("rqctl backup create b");
     desk.expect("rqctl backup drill b --check checks.sql", 8, "1 of 2 checks failed");
+    desk.expect(
+        "echo >> checks.sql; rqctl backup drill b --check checks.sql",
+        2,
+        "carriage return",
+    );
+}
+
+#[test]
+fn only_an_encrypted_file_needs_the_key() {
+    let (desk, _node) = crate::backup_choice::start();
+    fs::write(desk.path("purge.sql"), "DELETE FROM t WHERE v = 'old';\n").unwrap();
+    desk.ok("RQ_IDENTITY=absent.key rqctl batch --yes --file purge.sql");
+    desk.ok("RQ_IDENTITY=absent.key rqctl load --yes purge.sql");
+    desk.ok("rqctl backup create db.age --encrypt-to \"$(rqctl backup keygen key)\"");
+    desk.expect("RQ_IDENTITY=absent.key rqctl load db.age --confirm 1", 2, "--identity");
+    desk.ok("RQ_IDENTITY=key rqctl load db.age --confirm 1");
 }

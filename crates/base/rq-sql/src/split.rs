@@ -164,6 +164,47 @@ impl Splitter {
     }
 }
 
+/// Finds a `--` comment that continues past a carriage return, while a script arrives in chunks.
+///
+/// An editor shows the rest as another line, but SQLite ignores it up to the next line feed. That
+/// is accepted within a CREATE statement, because a dump repeats such comments from the schema.
+#[derive(Clone, Debug)]
+pub struct HiddenLineDetector {
+    automaton: Automaton,
+    /// Whether the current comment has had a carriage return.
+    is_after_return: bool,
+}
+
+impl Default for HiddenLineDetector {
+    fn default() -> Self {
+        Self { automaton: Automaton::new(), is_after_return: false }
+    }
+}
+
+impl HiddenLineDetector {
+    /// Why a script with such a comment is refused, and the remedy.
+    pub const REFUSAL: &str = "a comment ends with a carriage return alone, so SQLite would ignore \
+                               the text after it; end the comment with a line feed";
+
+    /// Reads the next chunk, and returns whether a comment hides text in it.
+    pub fn finds_in(&mut self, chunk: &[u8]) -> bool {
+        for &byte in chunk {
+            if self.automaton.lexical != Lexical::Line || self.automaton.is_create {
+                self.is_after_return = false;
+            } else if byte == b'\r' {
+                self.is_after_return = true;
+            } else if self.is_after_return && !is_space(byte) {
+                return true;
+            }
+
+            if self.automaton.step(byte) {
+                self.automaton = Automaton::new();
+            }
+        }
+        false
+    }
+}
+
 /// The automaton's position within a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Lexical {
@@ -239,6 +280,8 @@ struct Automaton {
     grammar: Grammar,
     /// Whether a token other than `;` was seen.
     significant: bool,
+    /// Whether the statement begins with CREATE.
+    is_create: bool,
     word: [u8; WORD_BYTES],
     word_length: usize,
 }
@@ -249,6 +292,7 @@ impl Automaton {
             lexical: Lexical::Between,
             grammar: Grammar::Start,
             significant: false,
+            is_create: false,
             word: [0; WORD_BYTES],
             word_length: 0,
         }
@@ -456,6 +500,7 @@ impl Automaton {
     fn end_word(&mut self) {
         let word = &self.word[..self.word_length];
         let is = |keyword: &str| word.eq_ignore_ascii_case(keyword.as_bytes());
+        self.is_create |= self.grammar == Grammar::Start && is("create");
         self.grammar = match self.grammar {
             Grammar::Start if is("explain") => Grammar::Explain,
             Grammar::Start | Grammar::Explain if is("create") => Grammar::Create,

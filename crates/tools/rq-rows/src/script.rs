@@ -29,7 +29,7 @@ impl<'a> Script<'a> {
         let text = encoding.decode_with_bom_removal(head).0;
         let mut lexer = Lexer::default();
         let mut unquoted = text.bytes().filter(|byte| !lexer.is_quoted_after(*byte));
-        // A single line feed shows that SQLite's reading is meant: there, a carriage return does not end a comment.
+        // With a line feed, a carriage return may be part of a comment that a dump repeats.
         let has_returns = !unquoted.any(|byte| byte == b'\n') && text.trim_end().contains('\r');
         Ok(Self {
             is_converted: has_returns || encoding != UTF_8,

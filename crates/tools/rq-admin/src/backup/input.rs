@@ -100,16 +100,20 @@ impl BackupInput {
     /// # Errors
     /// It cannot be read, or is a truncated SQLite file.
     pub(crate) async fn open(context: &Context, path: &Path) -> Result<Self, Failure> {
-        let (identities, shown) = (context.identities()?, context.progress());
+        let shown = context.progress();
         let downloaded = match cloud::bucket(path)? {
-            Some(bucket) => Some(download(&bucket, path, shown).await?),
+            Some(bucket) => {
+                // A wrong path of a key must not show only after a long download.
+                context.identities()?;
+                Some(download(&bucket, path, shown).await?)
+            }
             None => None,
         };
         let backup = compare(path, downloaded.as_ref(), shown).await?;
         backup.iter().for_each(BackupFile::warn_about_origin);
         let time = backup.as_ref().map(BackupFile::time);
         let position = backup.as_ref().and_then(BackupFile::position);
-        let input = Self::examine(path, downloaded, &identities)?;
+        let input = Self::examine(path, downloaded, || context.identities())?;
         if backup.is_some() && input.is_without_wal() {
             catalog::warn_about_ignored_wal(path).await;
         }
@@ -122,13 +126,14 @@ impl BackupInput {
     }
 
     /// Detects and validates the format of a file. `downloaded` is the local copy if `path` is a URL.
+    /// `identities` is called only if the file is encrypted.
     ///
     /// # Errors
     /// As [`BackupInput::open`].
     pub(crate) fn examine(
         path: &Path,
         downloaded: Option<File>,
-        identities: &Identities,
+        identities: impl FnOnce() -> Result<Identities, Failure>,
     ) -> Result<Self, Failure> {
         let is_stream = path == Path::new("-");
         let name = if is_stream { "standard input".to_owned() } else { path.display().to_string() };
@@ -147,6 +152,7 @@ impl BackupInput {
             (reader, length)
         };
         let (head, reader) = peek(reader).map_err(unreadable)?;
+        let identities = if is_encrypted(&head) { identities()? } else { Identities::default() };
 
         let undecodable = |error: io::Error| match DecryptError::of_key(&error) {
             Some(error) => key_failure(&name, error),
@@ -155,7 +161,7 @@ impl BackupInput {
             }
             None => Failure::new(Exit::Invalid, format!("{name} cannot be decompressed: {error}")),
         };
-        let (reader, is_decoded) = codec::decode(reader, identities).map_err(undecodable)?;
+        let (reader, is_decoded) = codec::decode(reader, &identities).map_err(undecodable)?;
         let ((head, reader), length) =
             (peek(reader).map_err(undecodable)?, length.filter(|_| !is_decoded));
         let kind = if head.starts_with(SQLITE_MAGIC) { Kind::Sqlite } else { Kind::Sql };

@@ -178,7 +178,7 @@ fn verify_stored(
         return Err(damaged("its SHA-256 does not match its manifest"));
     }
     let downloaded = (stored != Path::new(name)).then(open).transpose()?;
-    let mut source = BackupInput::examine(Path::new(name), downloaded, identities)?;
+    let mut source = BackupInput::examine(Path::new(name), downloaded, || Ok(identities.clone()))?;
     if source.kind == Kind::Sqlite && source.length.is_some() && source.recovered.is_none() {
         check(name, stored)?;
         return Ok((stored.to_owned(), source, checksum));

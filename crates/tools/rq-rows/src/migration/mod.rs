@@ -3,7 +3,8 @@
 //! Those tools mark the sections with comments, so SQLite alone would run the migration and then
 //! its reversal. Every script of `rqsh`, `rqctl load` and `rqctl rehearse` passes through
 //! [`UpSections`], so that they all run the same statements. A script whose sections are uncertain
-//! is refused, because a wrong guess either drops data or skips a migration.
+//! is refused, because a wrong guess either drops data or skips a migration. So is a script in
+//! which a comment continues past a carriage return.
 
 mod annotation;
 
@@ -13,6 +14,8 @@ use std::{
     fmt,
     io::{self, BufRead as _, BufReader, ErrorKind, Read},
 };
+
+use rq_sql::split::HiddenLineDetector;
 
 use self::annotation::Annotation;
 use crate::script::{Lexer, Script};
@@ -88,9 +91,12 @@ pub struct UpSections<R> {
     /// or else to the last.
     has_pending_opt_out: bool,
     lexer: Lexer,
+    hidden_lines: HiddenLineDetector,
     /// The number of the line that is being read.
     line: usize,
     is_at_line_start: bool,
+    /// Whether the line is a command of the shell, and so not SQL.
+    is_dot_command: bool,
     /// Whether the rest of the line is a comment or a dot command, in which quotes mean nothing.
     ignores_rest_of_line: bool,
     output: VecDeque<u8>,
@@ -119,8 +125,10 @@ impl<R: Read> UpSections<R> {
             up_sections: Vec::new(),
             has_pending_opt_out: false,
             lexer: Lexer::default(),
+            hidden_lines: HiddenLineDetector::default(),
             line: 1,
             is_at_line_start: true,
+            is_dot_command: false,
             ignores_rest_of_line: false,
             output: VecDeque::new(),
             error: None,
@@ -211,6 +219,15 @@ impl<R: Read> UpSections<R> {
                 ends_statement = self.interpret(annotation, comment.trim_end())?;
             }
         }
+
+        if !self.is_dot_command && self.hidden_lines.finds_in(part) {
+            return Err(HiddenLineDetector::REFUSAL.to_owned());
+        }
+        // Both can end a statement that has no semicolon.
+        if self.is_dot_command || ends_statement {
+            self.hidden_lines = HiddenLineDetector::default();
+        }
+
         self.is_at_line_start = part.ends_with(b"\n");
         if ends_statement || self.section == Section::Down {
             // The last statement of a section needs no semicolon.
@@ -221,6 +238,7 @@ impl<R: Read> UpSections<R> {
         }
         if self.is_at_line_start {
             self.line += 1;
+            self.is_dot_command = false;
             self.ignores_rest_of_line = false;
         }
         Ok(())
@@ -232,6 +250,7 @@ impl<R: Read> UpSections<R> {
             && self.lexer == Lexer::Code
             && matches!(text, [b'.' | b'\\', letter, ..] if letter.is_ascii_alphabetic());
         if is_dot_command {
+            self.is_dot_command = true;
             self.ignores_rest_of_line = true;
             self.end_header();
         }

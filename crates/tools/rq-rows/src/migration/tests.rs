@@ -127,3 +127,27 @@ fn a_section_has_a_transaction_unless_its_file_opts_out() {
         assert_eq!(found, expected, "{script}");
     }
 }
+
+#[test]
+fn a_comment_that_continues_past_a_carriage_return_is_refused_outside_create() {
+    for (script, line) in [
+        ("DELETE FROM t -- old\rWHERE a;\r\n", 1),
+        ("SELECT 1;\n-- a\r \rDROP TABLE t;", 2),
+        ("CREATE TABLE t (a); -- a\rDROP TABLE t;\n", 1),
+        ("-- a\rb\nCREATE TABLE t (a);\n", 1),
+        ("CREATE TRIGGER g INSERT ON t BEGIN SELECT 1; END;\nDELETE FROM t -- a\rWHERE a", 2),
+        (".print it's\nDELETE FROM t -- a\rWHERE a", 2),
+        ("-- +goose Up\nCREATE TABLE t (a)\n-- +goose Up\nDELETE FROM t -- a\rWHERE a", 4),
+    ] {
+        let refusal = open(script.as_bytes(), ReadAhead::Full).err().expect(script).to_string();
+        assert!(refusal.starts_with(&format!("m.sql:{line}: a comment ends")), "{refusal}");
+    }
+    for script in [
+        "SELECT 1; -- a\r\nSELECT 2; -- b\r\r\n-- c\r",
+        "SELECT '-- a\rb', /* -- a\rb */\r1;\n",
+        "/* a */ create TABLE t (a -- a\rb;\n, b);\n",
+        "CREATE TRIGGER g INSERT ON t BEGIN SELECT 1; -- a\rb\nSELECT 2; END;\n",
+    ] {
+        assert_eq!(read(script).0, script);
+    }
+}

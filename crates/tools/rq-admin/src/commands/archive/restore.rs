@@ -274,5 +274,5 @@ impl ChosenPoint {
 /// Opens a restored file that is about to be unlinked.
 fn open_temporary(path: &Path) -> Result<BackupInput, Failure> {
     let file = fs::File::open(path).map_err(|error| catalog::unreadable(path.display(), &error))?;
-    BackupInput::examine(path, Some(file), &Identities::default())
+    BackupInput::examine(path, Some(file), || Ok(Identities::default()))
 }

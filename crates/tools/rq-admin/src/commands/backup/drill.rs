@@ -9,7 +9,7 @@ use rq_api::{
 };
 use rq_client::{Client, Statement, Upload};
 use rq_rows::script::Script;
-use rq_sql::split::statements;
+use rq_sql::split::{HiddenLineDetector, statements};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption,
@@ -53,7 +53,7 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
     let rqd = find_rqd(args.rqd.as_deref())?;
     let (examined, fetched);
     let identities = context.identities()?;
-    let open = |database: &Path| BackupInput::examine(database, None, &identities);
+    let open = |database: &Path| BackupInput::examine(database, None, || Ok(identities.clone()));
     let chosen = RestoreSource::choose(context, &args.source, args.at.as_ref(), false).await?;
     let (file, age) = match &chosen {
         RestoreSource::Point(point) => (None, BackupAge::since(point.time())),
@@ -124,6 +124,9 @@ fn read_checks(path: &Path) -> Result<Vec<Check>, Failure> {
     let mut bytes = Vec::new();
     script.read_to_end(&mut bytes).map_err(|error| refused(Exit::Usage, &error.to_string()))?;
     let text = rq_text::decode(&bytes).map_err(|error| refused(Exit::Usage, &error.to_string()))?;
+    if HiddenLineDetector::default().finds_in(text.as_bytes()) {
+        return Err(refused(Exit::Usage, HiddenLineDetector::REFUSAL));
+    }
     let checks: Vec<_> = statements(text)
         .filter(|span| !span.is_empty)
         .map(|span| {

@@ -2,7 +2,7 @@
 
 use std::{io::Read as _, path::Path};
 
-use rq_sql::token::tokens;
+use rq_sql::split::HiddenLineDetector;
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
@@ -27,10 +27,8 @@ pub(super) fn statement(context: &Context, args: &Batch) -> Result<String, Failu
                     format!("{name} is a file; to run it, use {flag}"),
                 ));
             }
-            (None, Some(sql)) if has_hidden_line(sql) => {
-                let message = "a comment in the statement ends with a carriage return alone, so \
-                               SQLite would ignore the lines after it; use --file instead";
-                return Err(Failure::new(Exit::Invalid, message));
+            (None, Some(sql)) if HiddenLineDetector::default().finds_in(sql.as_bytes()) => {
+                return Err(Failure::new(Exit::Invalid, HiddenLineDetector::REFUSAL));
             }
             (None, Some(sql)) if sql != "-" => sql.to_owned(),
             (None, _) if context.is_in_shell() => {
@@ -41,11 +39,6 @@ pub(super) fn statement(context: &Context, args: &Batch) -> Result<String, Failu
             (None, _) => read(context, Path::new("-"))?,
         };
     Ok(text.trim_start_matches('\u{feff}').to_owned())
-}
-
-/// Whether a `--` comment continues past a carriage return. Only a line feed ends such a comment.
-fn has_hidden_line(sql: &str) -> bool {
-    tokens(sql).any(|token| token.text.starts_with("--") && token.text.trim_end().contains('\r'))
 }
 
 /// The file from which a later run can read the statement again.
@@ -60,7 +53,7 @@ pub(super) fn file(args: &Batch) -> Option<&Path> {
 
 /// Reads a file, or standard input for `-`, as `load` reads a script.
 fn read(context: &Context, path: &Path) -> Result<String, Failure> {
-    let input = BackupInput::examine(path, None, &context.identities()?)?;
+    let input = BackupInput::examine(path, None, || context.identities())?;
     let name = input.name.clone();
     let invalid = |reason: &str| Failure::new(Exit::Invalid, format!("{name}: {reason}"));
     if input.kind != Kind::Sql {

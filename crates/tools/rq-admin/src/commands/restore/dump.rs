@@ -46,7 +46,7 @@ pub(super) async fn into_database(
     }
     // The open file stays readable after its directory is removed.
     let file = File::open(&fetched.path).map_err(|error| unreadable(&name, &error))?;
-    let database = BackupInput::examine(&fetched.path, Some(file), &Identities::default())?;
+    let database = BackupInput::examine(&fetched.path, Some(file), || Ok(Identities::default()))?;
     Ok(BackupInput { name, time, position, ..database })
 }
 

@@ -72,7 +72,7 @@ async fn examine_for(
     if examined.kind == Kind::Sqlite {
         warn_about_schema(
             client,
-            BackupInput::examine(&examined.database, None, &context.identities()?)?,
+            BackupInput::examine(&examined.database, None, || context.identities())?,
         )
         .await?;
     }

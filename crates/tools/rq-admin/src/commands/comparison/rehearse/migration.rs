@@ -84,7 +84,7 @@ impl Migration {
         let keeps_comments = !script.reads_files && !script.notices.is_empty();
         let path = if keeps_comments { script.original() } else { script.sql() };
         let input =
-            BackupInput::examine(&path, None, &context.identities()?).map_err(|failure| {
+            BackupInput::examine(&path, None, || context.identities()).map_err(|failure| {
                 let message = failure.message.replace(&*path.to_string_lossy(), STANDARD_INPUT);
                 Failure { message, ..failure }
             })?;
