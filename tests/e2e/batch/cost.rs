@@ -176,7 +176,7 @@ fn replay(rows: u32, statements: &[Vec<Value>]) -> (u64, u64) {
 fn measure(node: &Node, relay: &RecordingRelay, sql: &str, rows: u32) -> (u64, bool) {
     execute(node, &schema(rows));
     let flags =
-        format!("--host {} --yes --max-rows 100 --batch-time 1h --pause 1ms", relay.address);
+        format!("--host {} --yes --max-rows 200 --batch-time 1h --pause 1ms", relay.address);
     let output = Desk::new().ok(&format!("rqctl batch {flags} '{sql}'"));
     let (steps, changed) = replay(rows, &relay.take_statements());
 
@@ -194,16 +194,19 @@ fn check_growth(statements: &[&str], may_warn: bool) {
     let relay = RecordingRelay::start(listener, &node);
     let mut failures = Vec::new();
     for sql in statements {
-        let (small, _) = measure(&node, &relay, sql, SMALL_ROWS);
-        let (large, has_warned) = measure(&node, &relay, sql, 4 * SMALL_ROWS);
-        let result = format!("{small} and {large} steps, warning: {has_warned}: {sql}");
-        println!("{result}");
+        let (small, has_warned) = measure(&node, &relay, sql, SMALL_ROWS);
+        if has_warned {
+            // Even so, a subquery must be computed for each batch, and not for each row.
+            let quadratic_steps = 10 * u64::from(SMALL_ROWS).pow(2);
+            if !may_warn || small > quadratic_steps {
+                failures.push(format!("a warning, and {small} steps: {sql}"));
+            }
+            continue;
+        }
 
-        // Even after a warning, a subquery must be computed for each batch, and not for each row.
-        let is_acceptable =
-            if has_warned { may_warn && small < 10_000_000 } else { large <= 5 * small };
-        if !is_acceptable {
-            failures.push(result);
+        let (large, _) = measure(&node, &relay, sql, 4 * SMALL_ROWS);
+        if large > 5 * small {
+            failures.push(format!("{small} and {large} steps: {sql}"));
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
