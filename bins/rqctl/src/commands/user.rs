@@ -8,6 +8,7 @@ use std::{
 use rq_admin::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
+    password_prompt::ask_password,
     previous_passwords,
     report::{Report, table},
     settings::read_password,
@@ -200,7 +201,7 @@ fn new_password(
 
 fn prompt(user: &str) -> Result<String, Failure> {
     let ask = |label: &str| {
-        terminal::ask_password(label).map_err(|failure| {
+        ask_password(label).map_err(|failure| {
             if failure.exit != Exit::Unauthorized {
                 return failure;
             }

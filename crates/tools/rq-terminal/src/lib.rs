@@ -20,6 +20,7 @@ mod passwords;
 pub mod cancel;
 pub mod long_write;
 pub mod modes;
+pub mod password_prompt;
 pub mod progress;
 pub mod report;
 pub mod results;

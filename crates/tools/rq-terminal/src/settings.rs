@@ -16,7 +16,7 @@ use crate::{
     failure::{Exit, Failure},
     keyring,
     level::ReadLevel,
-    passwords, previous_passwords,
+    password_prompt, passwords, previous_passwords,
     status_line::Pause,
     terminal,
 };
@@ -346,7 +346,7 @@ impl Settings {
         let kept = || if self.skips_keyring { None } else { keyring::find(hosts, user) };
         match passwords::find(hosts, user)?.or_else(kept) {
             Some(password) => Ok(password),
-            None => terminal::ask_password(user),
+            None => password_prompt::ask_password(user),
         }
     }
 }
