@@ -16,11 +16,15 @@ OTHER_WRITE = re.compile(
     re.IGNORECASE | re.DOTALL,
 )
 QUOTED = re.compile(r"""--[^\n]*|/\*.*?\*/|'[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]""", re.DOTALL)
+KEYS_OFF = re.compile(r"\s*PRAGMA\s+foreign_keys\s*[=(]\W*(OFF|0|FALSE|NO)\b", re.IGNORECASE)
 driver_execute = turso.Cursor.execute
 
 
 def execute(cursor: turso.Cursor, sql: str, parameters: object = ()) -> turso.Cursor:
     connection = cursor.connection
+    # SQLite would ignore the PRAGMA, and a migration could then delete child rows.
+    if connection.in_transaction and KEYS_OFF.match(sql):
+        raise turso.OperationalError("turn foreign keys off before the first write of a transaction")
     is_before_transaction = connection.isolation_level is not None and not connection.in_transaction
     if is_before_transaction and OTHER_WRITE.match(QUOTED.sub(" ", sql)):
         driver_execute(cursor, "BEGIN IMMEDIATE")

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from flask import Flask
 from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy import NullPool, text
+from sqlalchemy.exc import OperationalError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
@@ -109,6 +110,11 @@ with database.engine.connect().execution_options(isolation_level="AUTOCOMMIT") a
     autocommitting.execute(text("CREATE TABLE autocommitted (a)"))
 with database.engine.connect() as connection:
     connection.execute(text("PRAGMA user_version = 7"))
-    connection.rollback()
+    try:
+        connection.execute(text("PRAGMA foreign_keys = OFF"))
+        sys.exit("the PRAGMA was ignored in silence")
+    except OperationalError:
+        connection.rollback()
+    connection.execute(text("PRAGMA foreign_keys = OFF"))
     check(connection.scalar(text("PRAGMA user_version")), 0)
     check(connection.scalar(text("SELECT count(*) FROM autocommitted")), 0)
