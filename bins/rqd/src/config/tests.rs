@@ -174,7 +174,7 @@ fn cluster_flags_must_not_contradict_each_other() {
             "bootstrapping only applicable to voting nodes",
         ),
         (&["-join=a:1,b"], "b is an invalid join address"),
-        (&["-join=a:1, b:c:d"], " b:c:d is an invalid join address"),
+        (&["-join=a:1, b:c:d"], "b:c:d is an invalid join address"),
         (&["-join=localhost:4002"], "node cannot join with itself unless bootstrapping"),
         (
             &["-join=a:1,h:9", "-raft-adv-addr=h:9"],
