@@ -35,7 +35,7 @@ use super::{
 };
 use crate::{
     base::{disk_state::DiskState, identity::LocalIdentity, log_limit::LogLimit},
-    replication::raft::log_capacity::has_capacity,
+    replication::raft::log_capacity::{has_capacity, is_refusing_records},
     state_machine::{health::Health, progress::Progress},
 };
 
@@ -115,9 +115,7 @@ impl RaftHandler {
             RaftRequest::Append(request) if self.has_lost_entries(&request, acknowledged) => {
                 RaftResponse::Refused(PeerError::LostEntries.into())
             }
-            RaftRequest::Append(request)
-                if !has_capacity(&self.log, client_bytes(&request)).await =>
-            {
+            RaftRequest::Append(request) if !self.can_store(&request).await => {
                 self.health.record_rejected_entries(request.leader_commit.map(|id| id.index()));
                 RaftResponse::Refused(PeerError::DiskFull.into())
             }
@@ -164,6 +162,14 @@ impl RaftHandler {
 }
 
 impl RaftHandler {
+    /// Whether the log has space for the entries of a request. A heartbeat never waits for that.
+    async fn can_store(&self, request: &AppendEntriesRequest<TypeConfig>) -> bool {
+        if request.entries.is_empty() {
+            return !is_refusing_records(&self.log);
+        }
+        has_capacity(&self.log, client_bytes(request)).await
+    }
+
     /// Delays the response to a heartbeat while a write to the log hangs. Otherwise this node would renew the lease of a
     /// leader that can commit nothing, and that leader's clients would wait without limit.
     async fn wait_while_log_hangs(&self) {

@@ -4,6 +4,7 @@
 //! - Entries keep their decoded command until they are applied, so a leader never decodes its own entries.
 //! - Purging always makes the state machine durable first. openraft does not ensure that: at start it purges without
 //!   waiting for a snapshot.
+//! - A purge does not wait for the disk.
 //! - Applied entries are never truncated.
 //! - Long ranges are read in chunks, so that only one chunk is in memory at a time.
 
@@ -395,7 +396,21 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             "only entries that are durable in the database are purged"
         );
         let upto = Position { term: upto.term, index: upto.index };
-        wait(|done| self.log.purge(upto, done)).await
+
+        // A purge of the whole log resets it, and later entries depend on that.
+        let state = self.log.state();
+        if state.last.is_none() || upto.index >= state.next {
+            return wait(|done| self.log.purge(upto, done)).await;
+        }
+
+        // openraft sends no heartbeat until this call returns, and the purge may be queued after a
+        // large entry. Waiting is unnecessary: a crash before the purge only leaves a longer log.
+        let health = Arc::clone(&self.health);
+        let done = move |result| match result {
+            Ok(()) | Err(rq_storage::Error::Closed) => {}
+            Err(error) => health.set_stopped(format!("cannot purge the log: {error}")),
+        };
+        self.log.purge(upto, Box::new(done)).map_err(io::Error::other)
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use rq_storage::{Log, LogSpace};
+use rq_storage::{Health, Log, LogSpace};
 use tokio::time::Instant;
 
 /// How long to wait for the log to determine its capacity. Preparing a segment file normally takes milliseconds.
@@ -22,4 +22,10 @@ pub(crate) async fn has_capacity(log: &Log, bytes: u64) -> bool {
             LogSpace::Soon => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
+}
+
+/// Whether the log is already refusing records, and still has no space. This check never waits, so
+/// that a heartbeat is not delayed by a large entry for which the log is preparing a segment.
+pub(super) fn is_refusing_records(log: &Log) -> bool {
+    log.health() == Health::WaitingForSpace && log.space_for(0) == LogSpace::None
 }
