@@ -74,6 +74,19 @@ pub enum Error {
         #[source]
         source: Arc<io::Error>,
     },
+    /// The file system is mounted read-only.
+    #[error("cannot {operation} {}: the file system is read-only. If it was writable before, the kernel has found an \
+    error: check the disk and the kernel's log (dmesg). Otherwise mount it read-write, or under systemd add the path \
+    to ReadWritePaths=", path.display())]
+    ReadOnly {
+        /// The attempted operation, as a verb.
+        operation: &'static str,
+        /// The file or directory.
+        path: PathBuf,
+        /// The operating system's error.
+        #[source]
+        source: Arc<io::Error>,
+    },
     /// A file does not hold what was durably written to it.
     #[error(
         "{} is damaged at byte {offset}: {problem}; the disk lost or changed data that had been synced. Keep the \
@@ -175,9 +188,8 @@ impl Error {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
                 Self::DiskFull { operation, path, source }
             }
-            io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
-                Self::NoPermission { operation, path, source }
-            }
+            io::ErrorKind::PermissionDenied => Self::NoPermission { operation, path, source },
+            io::ErrorKind::ReadOnlyFilesystem => Self::ReadOnly { operation, path, source },
             _ => Self::Io { operation, path, source },
         }
     }

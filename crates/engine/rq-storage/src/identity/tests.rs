@@ -197,7 +197,7 @@ fn a_full_disk_and_missing_permissions_have_clear_errors() {
     let cases = [
         (io::ErrorKind::StorageFull, "the disk is full"),
         (io::ErrorKind::PermissionDenied, "permission denied"),
-        (io::ErrorKind::ReadOnlyFilesystem, "permission denied"),
+        (io::ErrorKind::ReadOnlyFilesystem, "the file system is read-only"),
     ];
     for (kind, words) in cases {
         let root = tempfile::tempdir().unwrap();

@@ -201,7 +201,8 @@ fn unwritable(path: &Path, error: &io::Error) -> Failure {
             "; free some space there, or choose another destination"
         }
         io::ErrorKind::NotFound => "; create its directory first",
-        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
+        io::ErrorKind::ReadOnlyFilesystem => "; choose another destination",
+        io::ErrorKind::PermissionDenied => {
             "; choose another destination, or run as a user who may write there"
         }
         _ => "",

@@ -224,6 +224,7 @@ fn into_io(error: rq_storage::Error) -> io::Error {
     let kind = match &error {
         rq_storage::Error::DiskFull { .. } => io::ErrorKind::StorageFull,
         rq_storage::Error::NoPermission { .. } => io::ErrorKind::PermissionDenied,
+        rq_storage::Error::ReadOnly { .. } => io::ErrorKind::ReadOnlyFilesystem,
         _ => io::ErrorKind::Other,
     };
     io::Error::new(kind, error)
