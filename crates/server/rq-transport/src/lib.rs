@@ -42,6 +42,23 @@ pub trait Network: Send + Sync + Debug {
     /// See [`CallError`].
     fn call(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>>;
 
+    /// Makes a call on a connection of its own, which shows whether new connections work. The
+    /// timeout does not include connecting, which has its own. The default makes an ordinary call.
+    ///
+    /// # Errors
+    /// [`CallError::NoResponse`] if the peer's host accepts the connection, but the handshake or the
+    /// request times out.
+    fn call_on_new_connection(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
+        self.call(call)
+    }
+
+    /// A count that changes whenever bytes arrive from `to` on this node's connections of a lane.
+    /// A peer also sends bytes while it receives a large request, so the count changes on a slow
+    /// link too. The default never changes.
+    fn bytes_received(&self, _to: &str, _lane: Lane) -> u64 {
+        0
+    }
+
     /// Checks that the host name in a `host:port` address resolves. The default accepts every address.
     ///
     /// # Errors

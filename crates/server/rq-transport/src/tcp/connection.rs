@@ -93,7 +93,8 @@ pub(crate) async fn run(
     stream: Box<dyn PeerSocket>,
     outdated: impl Future<Output = ()>,
 ) -> ConnectionEnd {
-    let meter = Meter::new(shared.counters.lane(link.lane).clone());
+    let meter = Meter::new(shared.counters.lane(link.lane).clone())
+        .with_link_total(Arc::clone(&link.bytes_received));
     let (calls, wake_writer, ping_is_due) =
         (Calls::default(), Notify::new(), AtomicBool::new(false));
     let (source, sink) = split(stream);

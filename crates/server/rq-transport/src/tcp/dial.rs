@@ -36,7 +36,7 @@ use super::{
     tls::{self, TlsError},
     user_timeout,
 };
-use crate::Lane;
+use crate::{Call, CallError, Lane};
 
 /// A new connection, and the address of its peer.
 type Dialled = (Box<dyn PeerSocket>, SocketAddr);
@@ -91,6 +91,9 @@ pub(crate) enum DialError {
     /// The attempt timed out.
     #[error("connection timed out after {:?}", .0)]
     Slow(Duration),
+    /// The peer's host accepted the connection, but the handshakes timed out.
+    #[error("connection timed out after {:?}", .0)]
+    SlowHandshake(Duration),
 }
 
 impl DialError {
@@ -108,7 +111,7 @@ impl DialError {
             Self::Tls(error) => error.kinds(),
             Self::Greet(error) => error.kinds(),
             Self::Probe(failure) => &failure.kinds,
-            Self::Address | Self::Slow(_) => &[],
+            Self::Address | Self::Slow(_) | Self::SlowHandshake(_) => &[],
         }
     }
 }
@@ -122,6 +125,33 @@ pub(crate) async fn dial(shared: &Shared, to: &str, lane: Lane) -> Result<Dialle
         shared.peer_log.unreachable(to, &error.to_string());
     }
     dialled
+}
+
+/// See [`Network::call_on_new_connection`](crate::Network::call_on_new_connection). Failures are not
+/// logged, because the caller expects some.
+pub(crate) async fn call_on_new_connection(
+    shared: &Shared,
+    call: Call,
+) -> Result<Bytes, CallError> {
+    let Call { to, lane, request, timeout: limit, revocable: _ } = call;
+    let timed_out = || CallError::NoResponse(format!("{to}: timed out waiting for a response"));
+    let stream = match resolve_and_connect(shared, &to, lane).await {
+        Ok((stream, _)) => stream,
+        Err(DialError::SlowHandshake(_)) => return Err(timed_out()),
+        Err(error) => {
+            let failure = PeerFailure::new(error.to_string(), error.kinds());
+            return Err(CallError::NotSent(failure.at(&to)));
+        }
+    };
+
+    match timeout(limit, call_once(shared, lane, stream, request)).await {
+        Ok(Ok(response)) => Ok(response),
+        Ok(Err(failure)) if failure.is(PeerErrorKind::Starting) => {
+            Err(CallError::NotSent(failure.at(&to)))
+        }
+        Ok(Err(failure)) => Err(CallError::NoResponse(failure.at(&to).text)),
+        Err(_) => Err(timed_out()),
+    }
 }
 
 /// Checks that the host name resolves, or has resolved before.
@@ -183,22 +213,22 @@ async fn identify(shared: &Shared, to: &str, address: SocketAddr) -> Result<Occu
     let (host, _) = split(to).ok_or(DialError::Address)?;
     let (stream, _) = connect(shared, host, vec![address], Lane::Control).await?;
     let limit = time_limit(shared, Lane::Control);
-    let response = timeout(limit, call_once(shared, stream, probe.request)).await;
+    let response = timeout(limit, call_once(shared, Lane::Control, stream, probe.request)).await;
     response.map_err(|_| DialError::Slow(limit))?.map(probe.identify).map_err(DialError::Probe)
 }
 
 /// Sends the only request of a connection, and returns its response.
 async fn call_once(
     shared: &Shared,
+    lane: Lane,
     mut stream: Box<dyn PeerSocket>,
     request: Bytes,
 ) -> Result<Bytes, PeerFailure> {
-    let meter = Meter::new(shared.counters.lane(Lane::Control).clone());
+    let meter = Meter::new(shared.counters.lane(lane).clone());
     let mut outgoing = Outgoing::default();
     outgoing.push(Frame { kind: Kind::Request, call: 1, payload: request });
     outgoing.write_to(&mut stream, &meter).await.map_err(|error| error.to_string())?;
-    let limits =
-        FrameLimits { side: Side::Client, payload_bytes_max: Lane::Control.request_bytes_max() };
+    let limits = FrameLimits { side: Side::Client, payload_bytes_max: lane.request_bytes_max() };
     let mut reader = FrameReader::new(stream, limits);
     loop {
         let frame = reader.next(&meter).await.map_err(|error| error.to_string())?;
@@ -240,7 +270,7 @@ async fn connect(
         Ok((stream, address))
     };
     let connected = timeout(limit.saturating_sub(began.elapsed()), handshakes).await;
-    connected.unwrap_or(Err(DialError::Slow(limit)))
+    connected.unwrap_or(Err(DialError::SlowHandshake(limit)))
 }
 
 /// Splits an address at its last colon; an IPv6 address may have brackets.

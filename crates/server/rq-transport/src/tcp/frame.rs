@@ -38,7 +38,7 @@ pub(crate) enum Kind {
     Refusal,
     /// The client checks that the server is alive.
     Ping,
-    /// The response to a ping.
+    /// The response to a ping. The server also sends it while a large request arrives.
     Pong,
     /// The client cancels a call, and ignores its response.
     Cancel,

@@ -8,7 +8,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, Weak},
+    sync::{Arc, Mutex, MutexGuard, Weak, atomic::AtomicU64},
 };
 
 use bytes::Bytes;
@@ -41,6 +41,8 @@ pub(crate) struct Link {
     pub(crate) ready: Notify,
     /// Signals that a revocable call in flight was abandoned.
     pub(crate) abandoned_signal: watch::Sender<()>,
+    /// The bytes that have arrived on all connections, after their handshakes.
+    pub(crate) bytes_received: Arc<AtomicU64>,
 }
 
 #[derive(Debug, Default)]
@@ -102,6 +104,7 @@ impl Link {
             state: Mutex::default(),
             ready: Notify::new(),
             abandoned_signal: watch::Sender::new(()),
+            bytes_received: Arc::default(),
         })
     }
 

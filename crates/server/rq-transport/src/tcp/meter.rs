@@ -29,6 +29,8 @@ use super::{
 pub(crate) struct Meter {
     lane: Arc<LaneCounters>,
     received: AtomicU64,
+    /// On the client, the bytes received by all connections of the link.
+    link_total: Option<Arc<AtomicU64>>,
     sent: AtomicU64,
     is_writing: AtomicBool,
     frame_due: Mutex<Option<Instant>>,
@@ -39,14 +41,23 @@ impl Meter {
         Self {
             lane,
             received: AtomicU64::new(0),
+            link_total: None,
             sent: AtomicU64::new(0),
             is_writing: AtomicBool::new(false),
             frame_due: Mutex::new(None),
         }
     }
 
+    /// Adds the received bytes to `total` too.
+    pub(crate) fn with_link_total(self, total: Arc<AtomicU64>) -> Self {
+        Self { link_total: Some(total), ..self }
+    }
+
     pub(crate) fn received(&self, bytes: usize) {
         self.received.fetch_add(bytes as u64, Ordering::Relaxed);
+        if let Some(total) = &self.link_total {
+            total.fetch_add(bytes as u64, Ordering::Relaxed);
+        }
         self.lane.bytes_received.add(bytes as u64);
     }
 
@@ -85,6 +96,10 @@ impl Meter {
         *lock(&self.frame_due) = None;
     }
 
+    fn is_within_frame(&self) -> bool {
+        lock(&self.frame_due).is_some()
+    }
+
     fn is_frame_overdue(&self, now: Instant) -> bool {
         let due = *lock(&self.frame_due);
         due.is_some_and(|due| due < now)
@@ -101,17 +116,18 @@ pub(crate) struct Liveness {
 }
 
 /// Detects that a connection is dead.
-#[derive(Debug)]
 pub(crate) struct Watchdog<'a> {
     meter: &'a Meter,
     liveness: Liveness,
     /// The flag and notification that make the writer send a ping.
     ping: Option<(&'a AtomicBool, &'a Notify)>,
+    /// Tells the peer that more bytes of an incomplete frame have arrived.
+    report_progress: Option<&'a (dyn Fn() + Sync)>,
 }
 
 impl<'a> Watchdog<'a> {
     pub(crate) fn new(meter: &'a Meter, liveness: Liveness) -> Self {
-        Self { meter, liveness, ping: None }
+        Self { meter, liveness, ping: None, report_progress: None }
     }
 
     /// Requests pings while no data arrives.
@@ -119,9 +135,14 @@ impl<'a> Watchdog<'a> {
         Self { ping: Some((is_due, writer)), ..self }
     }
 
+    /// Calls `report` regularly while the bytes of a large frame arrive.
+    pub(crate) fn with_progress(self, report: &'a (dyn Fn() + Sync)) -> Self {
+        Self { report_progress: Some(report), ..self }
+    }
+
     /// Runs until the connection must be closed, and returns the reason.
     pub(crate) async fn watch(self) -> String {
-        let Self { meter, liveness, ping } = self;
+        let Self { meter, liveness, ping, report_progress } = self;
         let start = Instant::now();
         let (mut heard_at, mut alive_at, mut sent_at, mut pinged_at) = (start, start, start, start);
         let (mut received, mut sent) = (0, 0);
@@ -135,6 +156,11 @@ impl<'a> Watchdog<'a> {
             if received_now != received {
                 received = received_now;
                 (heard_at, alive_at) = (now, now);
+                if let Some(report) = report_progress
+                    && meter.is_within_frame()
+                {
+                    report();
+                }
             }
             if sent_now != sent || !is_writing {
                 if is_writing && liveness.writes_prove_liveness {

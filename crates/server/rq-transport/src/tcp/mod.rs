@@ -40,7 +40,7 @@ use std::{
     collections::HashMap,
     fmt, io,
     net::SocketAddr,
-    sync::{Arc, Mutex, PoisonError, RwLock},
+    sync::{Arc, Mutex, PoisonError, RwLock, atomic::Ordering},
     time::Duration,
 };
 
@@ -208,6 +208,17 @@ impl Network for TcpNetwork {
         // Submit before returning the future, so that the order of calls does not depend on the order of polling.
         let ticket = self.submit(call);
         Box::pin(async move { ticket?.outcome(deadline).await })
+    }
+
+    fn call_on_new_connection(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
+        let shared = Arc::clone(&self.shared);
+        Box::pin(async move { dial::call_on_new_connection(&shared, call).await })
+    }
+
+    fn bytes_received(&self, to: &str, lane: Lane) -> u64 {
+        let links = lock(&self.shared.links);
+        let link = links.get(&(to.to_owned(), lane));
+        link.map_or(0, |link| link.bytes_received.load(Ordering::Relaxed))
     }
 
     fn resolve(&self, address: &str) -> BoxFuture<'static, Result<(), String>> {

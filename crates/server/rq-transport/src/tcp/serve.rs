@@ -259,6 +259,18 @@ async fn serve(
         .for_each_concurrent(None, identity)
         .boxed();
     let liveness = Liveness { read_timeout: SERVER_READ_TIMEOUT, writes_prove_liveness: true };
+
+    // The client's pings are queued after a large request, so the pongs are sent unasked. Otherwise
+    // the client could not tell a slow link from one that drops the request.
+    let pongs = responses.downgrade();
+    let send_pong = || {
+        if let Some(responses) = pongs.upgrade() {
+            // If the queue is full, the client is receiving bytes anyway.
+            drop(responses.try_send((Frame::empty(Kind::Pong), None)));
+        }
+    };
+    let watchdog = Watchdog::new(&meter, liveness).with_progress(&send_pong);
+
     let end_reason = tokio::select! {
         end_reason = async {
             tokio::try_join!(
@@ -268,7 +280,7 @@ async fn serve(
                 write(sink, to_write, &meter),
             )
         } => end_reason.map(|_| ()),
-        reason = Watchdog::new(&meter, liveness).watch() => Err(CloseReason::Dropped(reason)),
+        reason = watchdog.watch() => Err(CloseReason::Dropped(reason)),
     };
     if let Err(CloseReason::Dropped(reason)) = end_reason {
         shared.counters.dropped.add(1);

@@ -4,6 +4,7 @@ mod calls;
 mod failures;
 mod foreign_peers;
 mod frames;
+mod probes;
 mod secure;
 
 use std::{
