@@ -81,7 +81,7 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let lag = cluster.lag(member).filter(|_| is_lagging)?;
     let advice = match state.document["catch_up"]["snapshot_error"].as_str() {
         Some(error) => format!("repair its data directory, where a snapshot cannot be stored: {error}"),
-        None if transfer(cluster, member).is_some() => return None,
+        None if transfer(cluster, member).is_some() || cluster.is_cut_off(member) => return None,
         None if !state.impairments.is_empty() => "correct the problem that the node reports".to_owned(),
         None => "wait if it is receiving a snapshot; otherwise check the load on its disk, and its network link to the leader".to_owned(),
     };

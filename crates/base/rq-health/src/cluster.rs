@@ -11,7 +11,9 @@ use rq_text::peer::{PeerErrorKind, PeerFailure};
 use serde_json::{Value, json};
 
 use crate::{
-    Impairment, ImpairmentKind, jobs, older_nodes,
+    Impairment, ImpairmentKind, jobs,
+    links::Links,
+    older_nodes,
     store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
     warnings::ReportedWarning,
 };
@@ -190,19 +192,45 @@ impl Cluster {
                 state.stores() && !(refuses_snapshots && self.is_lagging(member))
             })
         };
-        let voters = self.members.iter().filter(|it| it.node.is_voter && it.is_reachable());
+        let voters = self
+            .members
+            .iter()
+            .filter(|member| member.node.is_voter && self.is_reached_by_leader(member));
         Votes { voters: self.votes(None).voters, reachable: voters.filter(stores).count() }
     }
 
-    /// Whether a voter is reachable and healthy. Without a leader no node is ready, so readiness is ignored then.
+    /// Whether the leader can send entries to a member, even if the queried node cannot reach it.
+    fn is_reached_by_leader(&self, member: &Member) -> bool {
+        (member.is_reachable() || self.is_behind_broken_link(member)) && !self.is_cut_off(member)
+    }
+
+    /// The node IDs of the healthy voters that are not drained, optionally excluding one member.
+    pub fn available_voters(&self, without: Option<&str>) -> Vec<&str> {
+        let available = self.members.iter().filter(|member| {
+            member.node.is_voter
+                && Some(member.node.id.as_str()) != without
+                && self.is_healthy(member)
+                && self.drained_until(&member.node.id).is_none()
+        });
+        available.map(|member| member.node.id.as_str()).collect()
+    }
+
+    /// How many more voters may fail, whichever they are.
+    pub fn tolerated_failures(&self) -> usize {
+        Links::of(self).tolerated_failures(&self.available_voters(None), self.votes(None).needed())
+    }
+
+    /// Whether a voter is reachable and healthy. Readiness and lag are ignored if no leader can send
+    /// entries to it.
     pub(crate) fn is_healthy(&self, member: &Member) -> bool {
+        let is_served = self.leader().is_some() && !self.is_cut_off(member);
         let is_fit = member.state.as_ref().map_or(true, |state| {
             // A node that cannot apply entries cannot become the leader, and its log fills its disk.
             state.disk.apply.obstacle().is_none()
                 && !state.is_blank
-                && (state.is_ready || self.leader().is_none())
+                && (state.is_ready || !is_served)
         });
-        member.is_reachable() && is_fit && !self.is_lagging(member)
+        member.is_reachable() && is_fit && !(is_served && self.is_lagging(member))
     }
 
     /// Whether a voter still lacks an entry that the leader reports as overdue.
@@ -330,7 +358,7 @@ impl MemberStatus {
 
     /// Whether it can append entries to its log.
     fn stores(&self) -> bool {
-        !self.has(ImpairmentKind::LogWaits)
+        !self.has(ImpairmentKind::LogWaits) && !self.has(ImpairmentKind::LogHangs)
     }
 
     /// Why it rejects writes as the leader, if it does.

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use rq_api::membership::{MembershipStatus, STATUS_KEY};
 use serde::Deserialize as _;
 
-use crate::{Cluster, Member, Problem, Votes};
+use crate::{Cluster, Member, Problem, Votes, links::Links};
 
 impl Member {
     /// The membership that this member reports; `None` for rqlite and releases before 0.7.0.
@@ -21,15 +21,12 @@ impl Cluster {
         membership.members.get(name)?.drained_until
     }
 
-    /// Like [`Self::votes`], but drained voters count as unreachable.
+    /// Like [`Self::votes`], but drained voters count as unreachable, and so do those that broken
+    /// links separate from the others.
     pub fn undrained_votes(&self, without: Option<&str>) -> Votes {
-        let available = self.members.iter().filter(|member| {
-            member.node.is_voter
-                && Some(member.node.id.as_str()) != without
-                && self.is_healthy(member)
-                && self.drained_until(&member.node.id).is_none()
-        });
-        Votes { reachable: available.count(), ..self.votes(without) }
+        let leader = self.leader().map(|leader| leader.node.id.as_str());
+        let reachable = Links::of(self).connected_voters(&self.available_voters(without), leader);
+        Votes { reachable, ..self.votes(without) }
     }
 }
 

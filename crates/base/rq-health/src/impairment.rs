@@ -28,6 +28,8 @@ pub enum ImpairmentKind {
     DiskFull,
     /// The log waits for disk space, so the node stores nothing.
     LogWaits,
+    /// The disk does not complete a write to the log, so the node stores nothing.
+    LogHangs,
     /// An entry cannot be applied.
     ApplyStalled,
     /// An entry or a transaction takes long, and later writes wait.
@@ -72,6 +74,10 @@ impl Impairment {
 
     /// The remedy for a damaged database.
     pub const DAMAGE_REMEDY: &str = "Check the node's disk, and follow: rqctl runbook damaged-file";
+
+    /// The remedy for a log whose disk does not respond.
+    pub const HUNG_LOG_REMEDY: &str = "check the node's disk and the kernel's log (dmesg). The node \
+        continues when the disk responds; otherwise follow: rqctl runbook replace-disk";
 
     /// Reads a node's impairments from its status.
     pub fn list(store: &Store) -> Vec<Self> {

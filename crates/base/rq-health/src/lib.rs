@@ -14,6 +14,7 @@ pub mod history;
 mod impairment;
 pub mod jobs;
 pub mod latency;
+pub mod links;
 pub mod mounts;
 mod older_nodes;
 mod problem;

@@ -11,7 +11,7 @@ use crate::{
     cluster::{Cluster, Member, Votes},
     drains,
     history::{History, LogPosition},
-    jobs, latency, mounts,
+    jobs, latency, links, mounts,
     older_nodes::archive_owner,
     remedies, settings, unreachable,
 };
@@ -26,6 +26,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
         problems.push(without_leader(cluster).rated(Check::Health, Severity::Critical));
     }
     problems.extend(blockers::problem(cluster));
+    problems.extend(links::problems(cluster));
     // A cache may be newer than the archive.
     let (urgent, minor): (Vec<_>, Vec<_>) = applications::problems(cluster)
         .into_iter()
@@ -34,10 +35,14 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     // The archive is usually newer than any backup, so its advice comes first.
     problems.extend(foreign_archive(cluster).or_else(|| foreign_backup(cluster)));
     for member in &cluster.members {
+        let earlier_problems = problems.len();
         problems.extend(drains::problem(cluster, member));
         problems.extend(unreachable::problem(cluster, member));
         problems.extend(impairments(cluster, member));
         problems.extend(catch_up::problem(cluster, member));
+        if problems.len() == earlier_problems {
+            problems.extend(unready_voter(cluster, member));
+        }
     }
     problems.extend(latency::warnings(cluster).into_iter().map(|it| {
         let is_rtt = it.kind == rq_api::latency::Warning::RTT;
@@ -70,6 +75,20 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
         );
     }
     problems
+}
+
+/// Reports a voter that is not ready, although the leader is ready and no link to it is known to be
+/// broken.
+fn unready_voter(cluster: &Cluster, member: &Member) -> Option<Problem> {
+    let leader = cluster.leader()?.state.as_ref().ok()?;
+    let state = member.state.as_ref().ok()?;
+    if state.is_ready || !member.node.is_voter || !leader.is_ready || cluster.is_cut_off(member) {
+        return None;
+    }
+    Some(Problem::new(
+        format!("node {} is not ready", member.node.id),
+        "check again in a few seconds; /readyz on that node gives the reason",
+    ))
 }
 
 /// Reports nodes whose users differ. Nodes without `-auth`, and those of earlier releases, report no digest.
@@ -216,7 +235,7 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
         let what = format!("node {id} uses {} of its disk for {name}", friendly_bytes(*bytes));
         problems.push(Problem::new(what, remedy).rated(Check::Disk, Severity::Warning));
     }
-    if state.disk.apply.obstacle().is_some() {
+    if state.disk.apply.obstacle().is_some() || cluster.is_cut_off(member) {
         // The cause is reported, and waiting does not help.
         return problems;
     }

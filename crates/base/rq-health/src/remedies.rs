@@ -20,6 +20,7 @@ fn for_kind(impairment: &Impairment) -> &'static str {
         ImpairmentKind::DiskFull | ImpairmentKind::LogWaits => {
             "free disk space on that node: rqctl runbook full-disk"
         }
+        ImpairmentKind::LogHangs => Impairment::HUNG_LOG_REMEDY,
         ImpairmentKind::AwaitsCluster => "check the node's -join and -join-as",
         ImpairmentKind::Excluded | ImpairmentKind::Removed => {
             "a restart does not help. Move its data directory aside, and let it join: rqctl runbook replace-disk"

@@ -61,6 +61,9 @@ const CAUSES: &[(&[PeerErrorKind], &str)] = &[
 /// Reports a member that is unreachable from the cluster or from this client.
 pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let id = &member.node.id;
+    if !member.is_reachable() && cluster.is_behind_broken_link(member) {
+        return None;
+    }
     let Contact::Failed { error } = &member.node.contact else {
         let reason = member.state.as_ref().err()?;
         return Some(Problem::new(

@@ -41,16 +41,15 @@ impl Verdict {
         };
         let votes = cluster.votes_for_writes();
         // A node that is not ready cannot take over, so it does not add fault tolerance.
-        let tolerance =
-            match votes.spare().map(|_| cluster.undrained_votes(None).spare().unwrap_or(0)) {
-                None => format!("the quorum is {}", votes.needed()),
-                Some(0) if votes.voters == 1 => "a single node".to_owned(),
-                Some(0) => "cannot tolerate another failure".to_owned(),
-                Some(_) if let Some(id) = cluster.last_old_voter() => {
-                    format!("node {id} must not fail")
-                }
-                Some(spare) => format!("{spare} more may fail"),
-            };
+        let tolerance = match votes.spare().map(|_| cluster.tolerated_failures()) {
+            None => format!("the quorum is {}", votes.needed()),
+            Some(0) if votes.voters == 1 => "a single node".to_owned(),
+            Some(0) => "cannot tolerate another failure".to_owned(),
+            Some(_) if let Some(id) = cluster.last_old_voter() => {
+                format!("node {id} must not fail")
+            }
+            Some(spare) => format!("{spare} more may fail"),
+        };
         let status = leader.state.as_ref().ok();
         let awaits_restore =
             status.is_some_and(|it| !it.is_ready && it.document["archive"]["foreign"].is_object());

@@ -95,7 +95,28 @@ async fn with_states(mut cluster: Cluster, client: &Client) -> Cluster {
     for (member, state) in cluster.members.iter_mut().zip(states) {
         member.state = state;
     }
+
+    // A broken link hides a member only from some nodes.
+    let hidden = cluster.members.iter().map(|member| find_hidden(&cluster, member, client));
+    let found = join_all(hidden).await;
+    for (member, found) in cluster.members.iter_mut().zip(found) {
+        if let Some(found) = found {
+            *member = found;
+        }
+    }
     cluster
+}
+
+/// Looks up a member that the queried node cannot reach through a node that can.
+async fn find_hidden(cluster: &Cluster, member: &Member, client: &Client) -> Option<Member> {
+    if !cluster.is_behind_broken_link(member) {
+        return None;
+    }
+    let witness = cluster.witness_of(member)?.client(client).ok()?;
+    let mut listed = Cluster::list(&witness).await.ok()?.members.into_iter();
+    let mut found = listed.find(|other| other.node.id == member.node.id && other.is_reachable())?;
+    found.state = found.ask(client).await;
+    Some(found)
 }
 
 /// The operations on a cluster that need a client, or fail with an exit code.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rq_api::params::Params;
 use rq_client::Client;
+use rq_health::links::Links;
 use rq_history::status::HistoryStatus;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -48,7 +49,12 @@ pub(super) fn quorum_advice(cluster: &Cluster, name: &str) -> String {
              planned, run {}",
             rq_text::command_line(&["rqctl", "node", "resume", id])
         ),
-        None => "fix the other voters first (rqctl status)".to_owned(),
+        None => match Links::of(cluster).broken_among(&cluster.available_voters(Some(name))) {
+            Some((from, link)) => {
+                format!("{}. Repair that link first (rqctl status)", link.describe(from))
+            }
+            None => "fix the other voters first (rqctl status)".to_owned(),
+        },
     }
 }
 

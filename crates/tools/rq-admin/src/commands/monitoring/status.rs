@@ -68,6 +68,10 @@ pub(crate) async fn collect(client: &Client) -> Result<(Cluster, Verdict), Failu
 /// Requests the server's verdict. There is none from rqlite or an earlier release, and it does not apply if this client
 /// cannot reach a member that the cluster can.
 async fn request_verdict(client: &Client, cluster: &Cluster) -> Option<Verdict> {
+    // Over broken links, the server gets the status of fewer members than this client does.
+    if !rq_health::links::Links::of(cluster).are_all_good() {
+        return None;
+    }
     let mut reachable = cluster.members.iter().filter(|member| member.is_reachable());
     if !reachable
         .all(|it| it.state.as_ref().is_ok_and(|state| state.document["settings"].is_object()))
