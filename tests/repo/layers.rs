@@ -61,6 +61,7 @@ const EDGES: &[(&str, &[&str])] = &[
         &[
             "rq-api",
             "rq-compression",
+            "rq-health",
             "rq-history",
             "rq-mount-protocol",
             "rq-sql",

@@ -8,18 +8,20 @@ use std::{env, num::NonZero, process::ExitCode, thread};
 use crate::{cli::TierArguments, failure::Failure, output, test_run::TestRun};
 
 /// Selects the randomized tests that otherwise run at lower counts.
-const SIMULATIONS: [&str; 5] = [
+const SIMULATIONS: [&str; 6] = [
     "scenarios::crash::acknowledged",
     "scenarios::schedules::clusters",
+    "scripted::links::tier2_states",
     "log::crash::",
     "determinism::tier2_hostile",
     "fuzz::",
 ];
 
 /// The full counts of [`SIMULATIONS`].
-const FULL_COUNTS: [(&str, u64); 5] = [
+const FULL_COUNTS: [(&str, u64); 6] = [
     ("RQ_SOAK_POINTS", 300),
     ("RQ_SCHEDULES", 100),
+    ("RQ_LINK_STATES", 520),
     ("RQ_CRASH_RUNS", 700),
     ("RQ_DETERMINISM_SEEDS", 2),
     ("RQ_FUZZ_SECONDS", 3),

@@ -72,6 +72,7 @@ mod testing;
 
 pub use api::node::Node;
 pub use api::node::peers::{Contact, MemberReport};
+pub use api::node::readiness::Unready;
 pub use api::node::requests::AcceptedRequest;
 pub use api::node::session_host::SessionHost;
 pub use api::session::{AtomicOutcome, Intent, Session, SessionStatement};

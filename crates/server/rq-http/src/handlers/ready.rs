@@ -4,10 +4,13 @@ use std::time::Duration;
 
 use http::StatusCode;
 use rq_api::{ready::Readiness, results::Results};
-use rq_node::{Error, Level, Node, Request, Route};
+use rq_node::{Error, Level, Node, Request, Route, Unready};
 use rq_sql::Statement;
 
-use crate::server::{respond::Reply, service::HttpCall};
+use crate::{
+    observe::status::removal_warning,
+    server::{respond::Reply, service::HttpCall},
+};
 
 /// The default timeout of the test query. It includes the wait for a connection: if all are busy for longer, this node
 /// cannot serve other clients either.
@@ -31,27 +34,16 @@ async fn examine(call: &HttpCall<'_>) -> Readiness {
         return Readiness::NodeOnly;
     }
     let Some(node) = call.service.slot.get() else { return Readiness::NoLeader };
-    if let Some(reason) = node.stop_reason().or_else(|| node.apply_fault()) {
-        return Readiness::StoreUnfit { reason };
+    if let Err(unready) = node.check_ready(call.timeout(), call.retries()).await {
+        return match unready {
+            Unready::Fault(reason) => Readiness::StoreUnfit { reason },
+            Unready::Removed { at_ms } => Readiness::StoreUnfit { reason: removal_warning(at_ms) },
+            Unready::NoLeader => Readiness::NoLeader,
+            Unready::LeaderUnreachable(error) => Readiness::LeaderNotContactable { error },
+            Unready::NotCaughtUp => Readiness::StoreNotReady,
+        };
     }
-    if let Some(at_ms) = node.removed_at_ms() {
-        return Readiness::StoreUnfit { reason: crate::observe::status::removal_warning(at_ms) };
-    }
-    let Some(leader) = node.leader() else { return Readiness::NoLeader };
-    if leader.id != node.id() {
-        match node.contact_leader(call.timeout(), call.retries()).await {
-            Ok(contact) => match contact.reached {
-                Ok(leader) if leader.lacks_initial_database => return Readiness::StoreNotReady,
-                Ok(_) => {}
-                Err(error) => return Readiness::LeaderNotContactable { error: error.text },
-            },
-            Err(Error::LeaderNotFound) => return Readiness::NoLeader,
-            Err(error) => return Readiness::LeaderNotContactable { error: error.to_string() },
-        }
-    }
-    if !node.is_ready() {
-        return Readiness::StoreNotReady;
-    }
+
     let synced = call.params.sync;
     if synced && let Err(error) = node.sync(call.timeout()).await {
         let error = match error {

@@ -56,6 +56,8 @@ metrics! {
         "Number of voting members.";
     MEMBER_RTT_SECONDS: Gauge "rq_member_rtt_seconds"
         "Round-trip time from this node to another member.";
+    LINK_BROKEN: Gauge "rq_link_broken"
+        "Whether this node cannot send this traffic (entries or requests) to another member.";
     MEMBER_CLOCK_SKEW_SECONDS: Gauge "rq_member_clock_skew_seconds"
         "How far another member's clock is ahead of this node's.";
     MEMBERS_SILENT_TOTAL: Counter "rq_members_silent_total"

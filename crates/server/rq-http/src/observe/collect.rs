@@ -48,6 +48,7 @@ pub(crate) fn collect(service: &Service) -> Vec<Family> {
         if service.slot.followed_archive().is_none() {
             cluster(&mut out, status);
             latencies(&mut out, node);
+            links(&mut out, node);
         }
         transactions(&mut out, node, status);
         mounts(&mut out, node);
@@ -117,6 +118,13 @@ fn latencies(out: &mut Families, node: &Node) {
         if let Some(skew) = latency.clock_skew {
             out.add(catalog::MEMBER_CLOCK_SKEW_SECONDS, &[("member", id)], skew);
         }
+    }
+}
+
+fn links(out: &mut Families, node: &Node) {
+    for (id, traffic, is_broken) in node.link_states() {
+        let labels = [("member", id.as_str()), ("traffic", &traffic.to_string())];
+        out.add(catalog::LINK_BROKEN, &labels, is_broken);
     }
 }
 

@@ -15,6 +15,7 @@ use super::status::removal_warning;
 pub(super) const KINDS: &[ImpairmentKind] = &[
     ImpairmentKind::DiskFull,
     ImpairmentKind::LogWaits,
+    ImpairmentKind::LogHangs,
     ImpairmentKind::ApplyStalled,
     ImpairmentKind::SlowEntry,
     ImpairmentKind::LogGrows,
@@ -45,6 +46,8 @@ pub(super) fn details(impairment: &Impairment) -> rq_health::Impairment {
         Impairment::MajorityFull { node, .. } => {
             (false, Some(format!("free disk space on node {node}: rqctl runbook full-disk")))
         }
+        // The remedy is sent for the tools of earlier releases.
+        Impairment::LogHangs => (true, Some(rq_health::Impairment::HUNG_LOG_REMEDY.to_owned())),
         Impairment::ApplyStalled { remedy, .. } => (false, remedy.clone()),
         Impairment::Diverged { is_outvoted: false, .. } => (false, Some(REPAIR_REMEDY.to_owned())),
         // The tools of earlier releases have no advice for this kind.
@@ -63,6 +66,7 @@ pub(super) fn kind(impairment: &Impairment) -> ImpairmentKind {
     match impairment {
         Impairment::DiskFull { .. } | Impairment::MajorityFull { .. } => ImpairmentKind::DiskFull,
         Impairment::LogWaitsForSpace => ImpairmentKind::LogWaits,
+        Impairment::LogHangs => ImpairmentKind::LogHangs,
         Impairment::ApplyStalled { .. } => ImpairmentKind::ApplyStalled,
         Impairment::SlowEntry { .. } | Impairment::SlowTransaction { .. } => {
             ImpairmentKind::SlowEntry
@@ -93,6 +97,10 @@ pub(super) fn message(impairment: &Impairment) -> String {
             friendly(*floor)
         ),
         Impairment::LogWaitsForSpace => LOG_WAITS.to_owned(),
+        Impairment::LogHangs => {
+            "the disk does not complete writes to the Raft log, so the node stores no entries"
+                .to_owned()
+        }
         Impairment::ApplyStalled { index, reason, .. } => {
             format!("entry {index}{NOT_APPLIED}{reason}")
         }

@@ -334,6 +334,11 @@ fn mux(service: &Service, status: &Status) -> shown::Mux {
     if let Some(latency) = latency.filter(|latency| !latency.members.is_empty()) {
         other.insert(rq_api::latency::STATUS_KEY.to_owned(), json!(latency));
     }
+    if status.members.len() > 1
+        && let Some(node) = service.slot.get()
+    {
+        other.insert(rq_health::links::STATUS_KEY.to_owned(), json!(node.broken_links()));
+    }
     let tls = cluster.tls.as_deref().map(files);
     let mut warnings = internode_warnings(cluster);
     warnings.extend(cluster.tls.as_deref().and_then(reload_warning));

@@ -8,6 +8,8 @@ use bytes::Bytes;
 pub(crate) const RAFT: u8 = b'R';
 /// An RPC (`rpc::message`).
 pub(crate) const SERVICE: u8 = b'S';
+/// The probe of a link, followed by padding (`raft::links`).
+pub(crate) const PROBE: u8 = b'P';
 
 /// Encodes a message, prefixed with its protocol byte.
 pub(crate) fn tagged(kind: u8, message: &impl prost::Message) -> Bytes {

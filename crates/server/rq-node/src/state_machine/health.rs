@@ -49,6 +49,8 @@ pub(crate) struct Health {
 struct Conditions {
     apply_stalled: Option<Stall>,
     log_waits_for_space: bool,
+    /// Whether the disk has not completed a write to the log for several election timeouts.
+    log_hangs: bool,
     stopped: Option<String>,
     excluded: Option<String>,
     /// The cluster that has a member with this node's ID but with other data.
@@ -83,6 +85,7 @@ enum Fault {
     Stopped(String),
     ApplyStalled(Stall),
     LogWaitsForSpace,
+    LogHangs,
 }
 
 impl fmt::Display for Fault {
@@ -93,6 +96,7 @@ impl fmt::Display for Fault {
                 write!(formatter, "entry {index} cannot be applied: {reason}")
             }
             Self::LogWaitsForSpace => formatter.write_str("its log waits for disk space"),
+            Self::LogHangs => formatter.write_str("its disk does not complete writes to the log"),
         }
     }
 }
@@ -133,6 +137,17 @@ impl Health {
 
     pub(crate) fn set_log_waits_for_space(&self, waits: bool) {
         lock(&self.conditions).log_waits_for_space = waits;
+    }
+
+    /// Records whether a write to the log has been pending for too long. A log that waits for space
+    /// does not hang.
+    pub(crate) fn set_log_hangs(&self, is_overdue: bool) {
+        let mut conditions = lock(&self.conditions);
+        conditions.log_hangs = is_overdue && !conditions.log_waits_for_space;
+    }
+
+    pub(crate) fn log_hangs(&self) -> bool {
+        lock(&self.conditions).log_hangs
     }
 
     /// Marks the node as stopped permanently. Only the first reason is kept.
@@ -258,7 +273,10 @@ impl Health {
         if let Some(stall) = &conditions.apply_stalled {
             return Some(Fault::ApplyStalled(stall.clone()));
         }
-        conditions.log_waits_for_space.then_some(Fault::LogWaitsForSpace)
+        if conditions.log_waits_for_space {
+            return Some(Fault::LogWaitsForSpace);
+        }
+        conditions.log_hangs.then_some(Fault::LogHangs)
     }
 
     /// Refuses new work once the node is stopping.
@@ -305,7 +323,8 @@ impl Health {
                 }
                 Err(Error::ApplyStalled { index, reason })
             }
-            None => Ok(()),
+            // The only voter has no successor, and completes the write when its disk responds.
+            Some(Fault::LogHangs) | None => Ok(()),
         }
     }
 
@@ -326,7 +345,7 @@ impl Health {
                 let is_behind = applied < lock(&self.conditions).committed_at_rejection;
                 is_behind.then(|| "committed entries cannot be stored: the disk is full".to_owned())
             }
-            fault @ Fault::ApplyStalled(_) => Some(fault.to_string()),
+            fault @ (Fault::ApplyStalled(_) | Fault::LogHangs) => Some(fault.to_string()),
         }
     }
 
@@ -366,6 +385,9 @@ impl Health {
         let conditions = lock(&self.conditions);
         if conditions.log_waits_for_space {
             impairments.push(Impairment::LogWaitsForSpace);
+        }
+        if conditions.log_hangs {
+            impairments.push(Impairment::LogHangs);
         }
         if let Some(Stall { index, reason, remedy, .. }) = conditions.apply_stalled.clone() {
             impairments.push(Impairment::ApplyStalled { index, reason, remedy });

@@ -24,7 +24,7 @@ use crate::{
     ClientScope, Error, Node, RequestKind,
     api::node::Inner,
     base::{
-        call_kind::{RAFT, SERVICE},
+        call_kind::{PROBE, RAFT, SERVICE},
         command::{
             step::{ReplacementStep, StepMessage},
             tag::Tag,
@@ -34,7 +34,7 @@ use crate::{
     },
     control::{ControlLayer, cancelling::interrupt, cluster::membership::JoinPermission},
     replication::{
-        raft::{Peer, handler::RaftHandler},
+        raft::{Peer, handler::RaftHandler, links::Links},
         rpc::{
             client::identity_probe,
             long_entry::EntryQuery,
@@ -64,11 +64,13 @@ pub(crate) struct Service {
     inner: Weak<Inner>,
     raft: Arc<RaftHandler>,
     receiver: Receiver,
+    links: Arc<Links>,
 }
 
 impl Service {
     pub(crate) fn new(inner: &Arc<Inner>, raft: RaftHandler, receiver: Receiver) -> Self {
-        Self { inner: Arc::downgrade(inner), raft: Arc::new(raft), receiver }
+        let links = Arc::clone(&inner.replication.consensus.links);
+        Self { inner: Arc::downgrade(inner), raft: Arc::new(raft), receiver, links }
     }
 }
 
@@ -95,6 +97,7 @@ impl Handler for Service {
                 let raft = Arc::clone(&self.raft);
                 Box::pin(async move { raft.handle(request).await })
             }
+            PROBE => Box::pin(std::future::ready(self.links.respond_to_probe())),
             SERVICE => {
                 let inner = self.inner.upgrade();
                 Box::pin(async move {

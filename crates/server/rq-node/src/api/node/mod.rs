@@ -13,6 +13,7 @@ mod member_status;
 mod members;
 mod opening;
 pub(crate) mod peers;
+pub(crate) mod readiness;
 mod relay;
 mod repairs;
 mod report;
@@ -24,10 +25,7 @@ mod transactions;
 mod wiring;
 
 use std::{
-    sync::{
-        Arc, Mutex, OnceLock, Weak,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, OnceLock, Weak, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -39,7 +37,7 @@ use crate::{
         threads::PeriodicThread,
     },
     control::ControlLayer,
-    replication::{ReplicationLayer, raft::consensus::View},
+    replication::ReplicationLayer,
     serving::ServingLayer,
     state_machine::{
         StateLayer,
@@ -95,17 +93,6 @@ impl Node {
     /// through the log. What was applied when the node started counts as one change.
     pub fn last_change(&self) -> u64 {
         self.inner.state.progress.last_change()
-    }
-
-    /// Whether the node is open, has a leader, has applied what it had at start, can apply more and has not stopped.
-    pub fn is_ready(&self) -> bool {
-        self.inner.is_ready() && self.apply_fault().is_none()
-    }
-
-    /// The local fault that prevents this node from applying committed entries, if any: a full disk, an I/O error, a lock
-    /// held by another program.
-    pub fn apply_fault(&self) -> Option<String> {
-        self.inner.state.health.apply_fault()
     }
 
     /// The statistics of the statements that ran on this node, by descending total time.
@@ -185,41 +172,5 @@ impl Node {
 
     pub(crate) fn inner(&self) -> &Arc<Inner> {
         &self.inner
-    }
-}
-
-impl Inner {
-    fn is_ready(&self) -> bool {
-        let view = self.replication.consensus.view();
-        let writes = &self.serving.writes;
-        let lacks_initial_database = self.state.health.lacks_initial_database()
-            || (view.leads && writes.awaits_initial_database.load(Ordering::Relaxed));
-        view.leader.is_some() && !view.pending && !lacks_initial_database
-            && self.has_caught_up(&view)
-            // The repeated copies during an upgrade must not take a node out of service.
-&& (self.state.health.awaits_copy() || !self.replication.receiver.is_needed(self.state.progress.applied().index))
-            && self.state.health.stop_reason().is_none()
-            && !self.state.health.is_outvoted()
-            && self.serving.reads.archive_readers.as_ref().is_none_or(|it| it.readers().is_ok())
-            && !self.state.health.is_stopping()
-    }
-
-    /// Whether this node has applied everything that was committed when it came back. A leader has done so once it has
-    /// applied an entry of its own term, any other node once it has reached the commit index the leader reports.
-    fn has_caught_up(&self, view: &View) -> bool {
-        if self.caught_up.load(Ordering::Relaxed) {
-            return true;
-        }
-        let applied = self.state.progress.applied();
-        let reached = if view.leads {
-            applied.term == view.term
-        } else {
-            view.cluster_committed.is_some_and(|committed| applied.index >= committed)
-        };
-        let reached = self.control.checks.may_become_ready(view, reached);
-        if reached {
-            self.caught_up.store(true, Ordering::Relaxed);
-        }
-        reached
     }
 }

@@ -36,8 +36,8 @@ use crate::{
     },
     control::{
         cluster::{
-            address, drains, early_election, failover, latency, leader_watch, member_watch,
-            quorum_watch, recovery,
+            address, drains, early_election, failover, latency, leader_watch, link_watch,
+            member_watch, quorum_watch, recovery,
         },
         consistency::{
             self,
@@ -113,6 +113,8 @@ impl Node {
             tokio::spawn(damage::watch(Arc::downgrade(&inner.state), signs_at_start));
         }
         environment.network.listen(Some(Arc::new(Service::new(&inner, raft_handler, receiver))));
+        // The members respond to the first probes with their own, so the node must already listen.
+        tokio::spawn(link_watch::watch(Arc::downgrade(&inner.control.membership)));
         Ok(Self { inner })
     }
 
@@ -212,6 +214,7 @@ impl LowerLayers {
             engine.wal.clone(),
             Arc::clone(&engine.incoming_loads),
             log.state().next,
+            options.timing.election_timeout,
         );
         let consensus =
             Consensus::start(connector, Arc::clone(&health), &options.timing, store, machine)

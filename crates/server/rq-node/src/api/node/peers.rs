@@ -6,6 +6,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use rq_health::links::{Links, Traffic};
 use rq_text::peer::{PeerError, PeerErrorKind, PeerFailure};
 
 use crate::{
@@ -98,6 +99,16 @@ impl Node {
     /// Warnings about a round-trip time that is too large for the Raft timeouts, and about clock skew.
     pub fn latency_warnings(&self) -> Vec<LatencyWarning> {
         self.inner().control.membership.latency_warnings()
+    }
+
+    /// The broken links of this node, and of the members that it reaches.
+    pub fn broken_links(&self) -> Links {
+        self.inner().replication.consensus.links.of_cluster()
+    }
+
+    /// The node ID and the traffic of each link that this node probes, and whether it is broken.
+    pub fn link_states(&self) -> Vec<(String, Traffic, bool)> {
+        self.inner().replication.consensus.links.states()
     }
 
     /// How long ago this node last heard from a leader or was the leader itself; `None` for never.
@@ -228,7 +239,7 @@ impl Inner {
     }
 
     /// Contacts a member; also returns its whole response.
-    async fn contact(
+    pub(super) async fn contact(
         &self,
         member: Member,
         timeout: Duration,

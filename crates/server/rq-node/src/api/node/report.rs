@@ -315,7 +315,10 @@ impl Inner {
         let last = self.replication.log.state().last;
         // A node that has stopped accepts no entries either.
         let has_stopped = self.state.health.stop_reason().is_some();
-        let disk = if has_stopped { DiskState::Stuck } else { self.state.health.disk() };
+        let links = &self.replication.consensus.links;
+        let lacks_majority = links.lacks_majority();
+        let disk =
+            if has_stopped || lacks_majority { DiskState::Stuck } else { self.state.health.disk() };
         let may_lead = self.replication.consensus.may_lead(self.base.environment.sqlite());
         let space = self.serving.hosting.space_report();
         let may_lead = may_lead && space.is_none_or(Hosting::has_space_to_lead);
@@ -342,6 +345,9 @@ impl Inner {
             disk_report: self.serving.writes.space.own_report(),
             is_damaged: self.state.health.damage.is_reported(),
             cannot_apply: self.replication.apply_state(&self.state.health).obstacle().is_some(),
+            broken_links: links.messages(),
+            lacks_majority,
+            log_hangs: self.state.health.log_hangs(),
             memory_bytes: Some(self.base.options.limits.memory_bytes),
             space,
             bootstraps: self.control.membership.candidates.is_candidate(),

@@ -70,6 +70,8 @@ pub enum Impairment {
     },
     /// The log is waiting for disk space for its next segment.
     LogWaitsForSpace,
+    /// The disk has not completed a write to the log for several election timeouts.
+    LogHangs,
     /// The state machine could not apply an entry and tries again.
     ApplyStalled {
         /// The index of the affected entry.

@@ -219,6 +219,7 @@ impl Membership {
             member.voter
                 && member.peer.drain.is_none()
                 && member.matched >= Some(committed)
+                && consensus.links.carries_entries(member.raft_id)
                 && consensus.may_lead(member.peer.sqlite_version())
         });
         let reports = join_all(voters.iter().map(|voter| self.report_of(voter))).await;

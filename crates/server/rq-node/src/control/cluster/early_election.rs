@@ -5,7 +5,8 @@
 //! 2. A call to the leader fails before its timeout (the connection is refused or reset), or the node there is no
 //!    longer the leader. A leader that is merely slow or paused keeps its whole lease.
 //! 3. A majority of the voters report that they miss the heartbeats too.
-//! 4. It is the best candidate among them. Only one node runs, so the vote is not split.
+//! 4. It is the best candidate among them, and can send entries to a majority. Only one node runs, so the vote is not
+//!    split.
 //!
 //! In all other cases, and if this election fails, `failover` starts the regular one.
 //!
@@ -16,7 +17,7 @@
 
 use std::{sync::Weak, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use rq_sqlite::SESSIONS;
 
 use crate::{
@@ -101,7 +102,9 @@ impl Membership {
             let report = self.replication.client.metadata(&address, timeout).await.ok()?;
             (report.raft_id == voter.raft_id && report.silent_term == Some(term)).then_some(report)
         });
-        let reports: Vec<Metadata> = join_all(reports).await.into_iter().flatten().collect();
+        let proof = self.replication.consensus.links.prove_majority(timeout);
+        let (reports, is_proven) = join(join_all(reports), proof).await;
+        let reports: Vec<Metadata> = reports.into_iter().flatten().collect();
         let last_log =
             self.replication.log.state().last.map_or((0, 0), |last| (last.term, last.index));
         let own_rank = Rank {
@@ -113,6 +116,7 @@ impl Membership {
         let votes = 1 + reports.iter().filter(|report| report.last_log() <= last_log).count();
         let mut rivals = reports.iter().filter(|report| report.disk_state() != DiskState::Stuck);
         votes > voters.len() / 2
+            && is_proven
             && rivals.all(|rival| self.rank(rival) < own_rank)
             && self.state.health.disk() != DiskState::Stuck
             && !self.replication.consensus.is_joint_consensus()

@@ -17,7 +17,10 @@ use crate::{
     base::environment::Clock,
     control::cluster::{Membership, priority::Preference},
     replication::{
-        raft::latency::{Latencies, Latency, Sample},
+        raft::{
+            latency::{Latencies, Latency, Sample},
+            links::Links,
+        },
         rpc::{client::Client, message::Metadata},
     },
 };
@@ -84,11 +87,13 @@ impl fmt::Display for LatencyWarning {
     }
 }
 
-/// Requests a member's metadata, and records the round-trip time and clock skew of that request.
+/// Requests a member's metadata, and records its links, and the round-trip time and clock skew of that
+/// request.
 pub(crate) struct Prober {
     client: Client,
     clock: Arc<dyn Clock>,
     latencies: Arc<Latencies>,
+    links: Arc<Links>,
 }
 
 impl Prober {
@@ -103,8 +108,12 @@ impl Prober {
         timeout: Duration,
     ) -> Result<Metadata, Error> {
         let sent_at = Instant::now();
-        let metadata = self.client.metadata(address, timeout).await?;
+        let response = self.client.metadata(address, timeout).await;
         let round_trip = sent_at.elapsed();
+        let report = response.as_ref().ok().filter(|metadata| metadata.name == node_id);
+        self.links.record_report(node_id, report);
+
+        let metadata = response?;
         if metadata.name == node_id {
             // The member read its clock about half a round trip ago.
             let return_ms = i64::try_from(round_trip.as_millis() / 2).unwrap_or(i64::MAX);
@@ -140,7 +149,9 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         let proposed_bytes = node.base.voter_disks.proposed_bytes();
         // A slow probe must not keep a stopped node alive.
         drop(node);
-        prober.latencies.retain(|node_id| targets.iter().any(|(target, _)| target == node_id));
+        let is_target = |node_id: &str| targets.iter().any(|(target, _)| target == node_id);
+        prober.latencies.retain(is_target);
+        prober.links.retain_reports(is_target);
         let samples = targets.iter().map(|(node_id, address)| prober.sample(node_id, address));
         let reports: Vec<Metadata> = join_all(samples).await.into_iter().flatten().collect();
         let Some(node) = membership.upgrade() else { return };
@@ -180,6 +191,7 @@ impl Membership {
             client: self.replication.client.clone(),
             clock: Arc::clone(&self.base.environment.clock),
             latencies: Arc::clone(self.replication.consensus.latencies()),
+            links: Arc::clone(&self.replication.consensus.links),
         }
     }
 

@@ -12,6 +12,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
+use rq_health::links::{Links, Traffic};
 use rq_text::peer::{PeerError, PeerErrorKind, PeerFailure};
 use tokio::time::Instant;
 
@@ -323,11 +324,13 @@ impl Membership {
                 absence,
                 own,
                 self.unreachable_after(),
+                &consensus.links.of_cluster(),
             )
         {
             if !changes.next_before(deadline).await {
                 return Err(Error::Membership(format!(
-                    "node {} is needed for the quorum: too many other voters are unreachable or drained",
+                    "node {} is needed for the quorum: too many other voters are unreachable or drained, or cannot \
+                     reach each other",
                     member.peer.name
                 )));
             }
@@ -407,7 +410,16 @@ impl Membership {
         let farthest = members.into_iter().max_by_key(|member| {
             // A voter that has not responded recently is the last choice.
             let may_lead = self.replication.consensus.may_lead(member.peer.sqlite_version());
-            (responded_recently(member), may_lead, member.peer.drain.is_none(), member.matched)
+            let links = &self.replication.consensus.links;
+            let is_able = links.carries_entries(member.raft_id)
+                && links.cannot_lead(member.raft_id) != Some(true);
+            (
+                responded_recently(member),
+                is_able,
+                may_lead,
+                member.peer.drain.is_none(),
+                member.matched,
+            )
         });
         farthest.map_or_else(|| refuse("cannot find peer"), Ok)
     }
@@ -422,9 +434,16 @@ impl Membership {
         let refuse = |reason: &str| {
             Err(Error::Membership(format!("node {name} cannot become the leader: {reason}")))
         };
+        let links = &self.replication.consensus.links;
         match self.replication.client.metadata(raft_addr, ALIVE_TIMEOUT).await {
             Ok(metadata) if metadata.raft_id != member.raft_id => {
                 refuse(&format!("a different node is running at {raft_addr}"))
+            }
+            Ok(_) if let Some(link) = links.broken_link(member.raft_id, Traffic::Entries) => {
+                refuse(&link.describe(&self.base.identity.name))
+            }
+            Ok(metadata) if metadata.lacks_majority => {
+                refuse("its links to a majority of the voters are broken; see rqctl status")
             }
             Ok(metadata) if metadata.disk_state() == DiskState::Stuck => {
                 refuse("it has stopped, or its disk is not writable")
@@ -507,22 +526,36 @@ pub(super) enum Absence {
     Permanent,
 }
 
-/// Whether a majority of the voters would be reachable and not drained in the absence of one.
+/// Whether a majority of the voters would be connected and not drained in the absence of one.
 fn has_quorum_without(
     members: &[RaftMember],
     without: u64,
     absence: Absence,
     leader: u64,
     unreachable_after: Duration,
+    links: &Links,
 ) -> bool {
     let voters = members.iter().filter(|member| member.voter && member.raft_id != without);
+    let leader_entry = members.iter().find(|member| member.raft_id == leader);
+    let leader_name = leader_entry.map_or("", |member| member.peer.name.as_str());
+
+    // A voter behind a broken link of the leader is present if another voter has a good link to it.
+    let is_reached_by_others = |name: &str| {
+        let mut others =
+            voters.clone().map(|voter| &voter.peer.name).filter(|other| *other != name);
+        !links.carries_entries(leader_name, name)
+            && others.any(|other| links.0.contains_key(other) && links.carries_entries(other, name))
+    };
     let is_present = |member: &&RaftMember| {
         member.raft_id == leader
-            || member.since_response.is_some_and(|unreachable| unreachable <= unreachable_after)
+            || member.since_response.is_some_and(|elapsed| elapsed <= unreachable_after)
+            || (without == leader && is_reached_by_others(&member.peer.name))
     };
+
     let available = voters.clone().filter(is_present).filter(|member| member.peer.drain.is_none());
+    let available: Vec<_> = available.map(|member| member.peer.name.as_str()).collect();
     let total = voters.count() + usize::from(absence == Absence::Temporary);
-    available.count() > total / 2
+    links.connected_voters(&available, Some(leader_name)) > total / 2
 }
 
 #[cfg(test)]
@@ -549,7 +582,7 @@ mod tests {
             let all =
                 [member(1, true, None), member(2, true, second), member(3, true, third), replica];
             assert_eq!(
-                has_quorum_without(&all, 2, Absence::Permanent, 1, limit),
+                has_quorum_without(&all, 2, Absence::Permanent, 1, limit, &Links::default()),
                 expected,
                 "{second:?} {third:?}"
             );

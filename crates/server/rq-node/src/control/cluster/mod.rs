@@ -14,6 +14,7 @@ pub(crate) mod inspection;
 mod lag;
 pub(crate) mod latency;
 pub(crate) mod leader_watch;
+pub(crate) mod link_watch;
 pub(crate) mod member_watch;
 pub(crate) mod membership;
 mod priority;

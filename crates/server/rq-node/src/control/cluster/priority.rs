@@ -85,6 +85,7 @@ impl Membership {
         let is_eligible = |report: &&Metadata| {
             report.leader_priority > self.base.options.leader_priority
                 && !self.is_drained(report.raft_id)
+                && self.replication.consensus.links.carries_entries(report.raft_id)
                 && report.disk_state() == DiskState::Healthy
                 && report.applied_index.saturating_add(CAUGHT_UP_ENTRIES) >= committed
                 && members.iter().any(|member| member.voter && member.raft_id == report.raft_id)

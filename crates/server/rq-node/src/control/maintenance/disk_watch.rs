@@ -48,6 +48,8 @@ const HAND_BACK_DELAY: Duration = Duration::from_secs(6);
 const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 /// After this many election timeouts without a leader, a node runs for leader whatever the state of its disk.
 const LEADERLESS_ELECTIONS: u32 = 4;
+/// The log hangs if it stays stuck for this many further election timeouts, each of at least a second.
+const HUNG_ELECTIONS: u32 = 4;
 /// A disk that writes at least this fast is not stuck. Otherwise a large entry would depose each leader in turn.
 const SLOW_DISK_BYTES_PER_MS: u64 = 8 << 10;
 
@@ -68,8 +70,10 @@ pub(crate) async fn watch(maintainer: Weak<Maintainer>) {
 #[derive(Default)]
 struct DiskWatch {
     flushes: u64,
-    /// When the disk counts as stuck, unless one of the pending writes becomes durable.
-    flush_deadline: Option<Instant>,
+    /// Since when writes have been pending, without any becoming durable.
+    pending_since: Option<Instant>,
+    /// The consecutive checks that have found the log stuck. A paused process makes no checks.
+    stuck_checks: u32,
     last_state: DiskState,
     elections_disabled: bool,
     leaderless_since: Option<Instant>,
@@ -110,14 +114,20 @@ impl DiskWatch {
     /// Whether a write has been waiting for the disk for longer than `limit`, plus an allowance for its size.
     fn is_stuck(&mut self, state: &LogState, limit: Duration) -> bool {
         let now = Instant::now();
-        let deadline =
-            now + limit + Duration::from_millis(state.unflushed_bytes / SLOW_DISK_BYTES_PER_MS);
         if state.unflushed_bytes == 0 || state.flushes != self.flushes {
             self.flushes = state.flushes;
-            self.flush_deadline = (state.unflushed_bytes > 0).then_some(deadline);
+            self.pending_since = (state.unflushed_bytes > 0).then_some(now);
             return false;
         }
-        now > *self.flush_deadline.get_or_insert(deadline)
+        let allowance = Duration::from_millis(state.unflushed_bytes / SLOW_DISK_BYTES_PER_MS);
+        now > *self.pending_since.get_or_insert(now) + limit + allowance
+    }
+
+    /// Counts a check of the log, and returns whether the log hangs.
+    fn hangs(&mut self, is_stuck: bool, election_timeout: Duration) -> bool {
+        self.stuck_checks = if is_stuck { self.stuck_checks.saturating_add(1) } else { 0 };
+        let limit = election_timeout.max(Duration::from_secs(1)) * HUNG_ELECTIONS;
+        POLL_INTERVAL * self.stuck_checks >= limit
     }
 
     /// Whether there has been no leader for longer than `limit`.
@@ -154,6 +164,7 @@ impl Maintainer {
     async fn check_disk(&self, watch: &mut DiskWatch) {
         let election = self.base.options.timing.election_timeout;
         let stuck = watch.is_stuck(&self.replication.log.state(), election);
+        self.state.health.set_log_hangs(watch.hangs(stuck, election));
         let state = if stuck || self.state.health.is_unwritable() || self.state.health.is_outvoted()
         {
             DiskState::Stuck
@@ -243,6 +254,7 @@ impl Maintainer {
                 && (successors.is_empty() || successors.contains(&member.peer.name))
                 && self.replication.consensus.may_lead(member.peer.sqlite_version())
                 && member.raft_id != self.base.identity.raft_id
+                && self.replication.consensus.links.carries_entries(member.raft_id)
                 && member.since_response.is_some_and(|elapsed| elapsed < RECENT)
                 && member.matched.is_some_and(|matched| matched + CLOSE_ENTRIES >= last)
         });

@@ -37,6 +37,7 @@ use super::{
     entry_id,
     handler::RaftHandler,
     latency::Latencies,
+    links::Links,
     membership,
     network::Connector,
     refusals::Refusals,
@@ -89,6 +90,7 @@ pub(crate) struct Consensus {
     acknowledged: Arc<Acknowledgements>,
     pub(crate) refusals: Arc<Refusals>,
     pub(crate) deliveries: Arc<Deliveries>,
+    pub(crate) links: Arc<Links>,
     /// Locked while the membership is being changed.
     change: Arc<tokio::sync::Mutex<()>>,
 }
@@ -148,6 +150,7 @@ impl Consensus {
         let connector = connector.with_lease(timeouts.lease);
         let refusals = Arc::clone(&connector.refusals);
         let deliveries = Arc::clone(&connector.deliveries);
+        let links = Arc::clone(&connector.links);
         let latencies = connector.latencies();
         let (leads, acknowledged) = (connector.leads(), connector.acknowledged());
         let raft = Raft::new(raft_id, Arc::new(config), connector, log, machine)
@@ -155,6 +158,7 @@ impl Consensus {
             .map_err(|fatal| OpenError::Raft(fatal.to_string()))?;
         let metrics = raft.metrics();
         // Capture the metrics, not a handle to Raft: Raft owns the connector, so it would keep itself alive.
+        links.metrics.get_or_init(|| metrics.clone());
         let lease_metrics = metrics.clone();
         drop(
             leads.set(Box::new(move || leads_by(&lease_metrics.borrow_watched(), timeouts.lease))),
@@ -176,6 +180,7 @@ impl Consensus {
             acknowledged,
             refusals,
             deliveries,
+            links,
             change: Arc::default(),
         })
     }

@@ -37,6 +37,7 @@ pub(crate) mod handler;
 pub(crate) mod installer;
 mod joint;
 pub(crate) mod latency;
+pub(crate) mod links;
 pub(crate) mod log;
 pub(crate) mod log_capacity;
 pub(crate) mod membership;

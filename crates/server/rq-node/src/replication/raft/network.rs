@@ -5,7 +5,7 @@
 //!
 //! openraft's own timeout for an append is one heartbeat interval, which a large entry on a slow link would always
 //! exceed. Here an append may take [`APPEND_TIMEOUT`] plus the time that its bytes need on a slow link. Heartbeats
-//! detect a follower that has failed.
+//! detect a follower that has failed, and `links` detects a link on which only heartbeats arrive.
 
 use std::{
     collections::VecDeque,
@@ -19,7 +19,7 @@ use std::{
 
 use futures_util::{
     Stream, StreamExt as _,
-    future::BoxFuture,
+    future::{BoxFuture, join},
     stream::{BoxStream, FuturesOrdered},
 };
 use openraft::{
@@ -43,6 +43,7 @@ use super::{
     commit_notices::CommitNotices,
     deliveries::{CallEnd, Deliveries},
     latency::Latencies,
+    links::Links,
     refusals::Refusals,
     state_machine::DurableFile,
     wire::{AppendResponse, Header, RaftRequest, RaftResponse, decode_vote, encode_vote},
@@ -87,6 +88,7 @@ pub(crate) struct Connector {
     acknowledged: Arc<Acknowledgements>,
     pub(super) refusals: Arc<Refusals>,
     pub(super) deliveries: Arc<Deliveries>,
+    pub(super) links: Arc<Links>,
     /// Returns whether this node is the leader with a valid lease; set once Raft runs.
     leads: Arc<OnceLock<LeadershipCheck>>,
 }
@@ -120,12 +122,20 @@ impl Connector {
         wal: WalSize,
         incoming_loads: Arc<IncomingLoads>,
         next_index: u64,
+        election_timeout: Duration,
     ) -> Self {
+        let latencies = Arc::default();
+        let links = Links::new(
+            Arc::clone(&network),
+            Arc::clone(&cluster),
+            Arc::clone(&latencies),
+            election_timeout,
+        );
         Self {
             network,
             cluster,
             lease: Duration::from_secs(1),
-            latencies: Arc::default(),
+            latencies,
             transfers,
             wal,
             incoming_loads,
@@ -133,6 +143,7 @@ impl Connector {
             acknowledged: Arc::default(),
             refusals: Arc::default(),
             deliveries: Arc::new(Deliveries::new(next_index)),
+            links: Arc::new(links),
             leads: Arc::default(),
         }
     }
@@ -283,10 +294,14 @@ fn convert_response(
     }
 }
 
+/// The error after which openraft pauses before its next request to the member.
+fn unreachable_error(reason: &str) -> RPCError<TypeConfig> {
+    RPCError::Unreachable(Unreachable::new(&io::Error::other(reason)))
+}
+
 /// The error for a response of the wrong type.
 fn mismatch(peer: &Peer) -> RPCError<TypeConfig> {
-    let error = io::Error::other(format!("{peer} sent a response of the wrong type"));
-    RPCError::Unreachable(Unreachable::new(&error))
+    unreachable_error(&format!("{peer} sent a response of the wrong type"))
 }
 
 impl RaftNetworkV2<TypeConfig> for Connection {
@@ -349,10 +364,16 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let timeout = self.connector.lease;
-        match self.call(Lane::Control, RaftRequest::PreVote(request), timeout).await? {
-            RaftResponse::Vote(response) => Ok(response),
-            _ => Err(mismatch(&self.peer)),
+        let links = &self.connector.links;
+        let term = request.vote.leader_id.term;
+        let pre_vote = self.call(Lane::Control, RaftRequest::PreVote(request), timeout);
+        let (response, is_proven) = join(pre_vote, links.prove_majority(timeout)).await;
+        let RaftResponse::Vote(response) = response? else { return Err(mismatch(&self.peer)) };
+
+        if response.vote_granted && !links.record_grant(term, self.to) && !is_proven {
+            return Err(unreachable_error("this node cannot send entries to a majority"));
         }
+        Ok(response)
     }
 
     async fn full_snapshot(
@@ -474,14 +495,19 @@ fn append(
     let (to, connector) = (connection.to, connection.connector.clone());
     let is_unread = Arc::clone(&connection.is_unread);
     let may_apply = request.entries.is_empty() || connector.incoming_loads.unlogged.permits(to);
-    let response = may_apply.then(|| connection.call(lane, RaftRequest::Append(request), timeout));
+    let is_silent = connector.links.is_silent(term);
+    let response = (may_apply && !is_silent)
+        .then(|| connection.call(lane, RaftRequest::Append(request), timeout));
     async move {
+        if is_silent {
+            return Err(unreachable_error("this leader has suspended its appends"));
+        }
         let Some(response) = response else {
             let reason = format!(
                 "{peer} lacks the chunks of a load, and will get a snapshot after the load"
             );
             connector.log_limit.log_info("snapshot", &reason);
-            return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(reason))));
+            return Err(unreachable_error(&reason));
         };
         let response = response.await?;
         is_unread.store(matches!(response, RaftResponse::AppendedUnread), Ordering::Relaxed);
@@ -522,7 +548,7 @@ fn lost_entries_error(
          stop it, move its data directory aside, and start it with -join"
     );
     log_limit.warn("raft", &reason);
-    RPCError::Unreachable(Unreachable::new(&io::Error::other(reason)))
+    unreachable_error(&reason)
 }
 
 /// The approximate size of an entry on the wire.
@@ -598,6 +624,7 @@ where
     ) -> Option<BoxFuture<'static, Result<RaftResponse, RPCError<TypeConfig>>>> {
         let connection = &*self.connection;
         if request.entries.is_empty()
+            || connection.connector.links.is_silent(request.vote.leader_id.term)
             || !connection.connector.deliveries.is_unreachable(connection.to)
         {
             return None;
@@ -633,7 +660,7 @@ where
                 if self.confirmed_index >= Some(log_id.index()) =>
             {
                 let reason = format!("{}: requests arrived out of order", self.connection.peer);
-                return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(reason))));
+                return Err(unreachable_error(&reason));
             }
             _ => {}
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use rq_health::links::{Cause, Traffic};
 use rq_security::Credentials;
 use rq_sql::{Column, ErrorKind, Origin, Outcome, Rows, SqlError, Statement, Value};
 use rq_sqlite::{Budget, Settings};
@@ -10,8 +11,8 @@ use rq_transport::fuzzing::Decoder;
 
 use super::{
     message::{
-        BootstrapProposal, DirectLoadStep, Envelope, Joined, LoadStep, Metadata, Newcomer, Results,
-        RpcRequest, RpcResponse, SetVote, StepDown, TaggedWrite,
+        BootstrapProposal, BrokenLinkMessage, DirectLoadStep, Envelope, Joined, LoadStep, Metadata,
+        Newcomer, Results, RpcRequest, RpcResponse, SetVote, StepDown, TaggedWrite,
     },
     statements::{EncodedRequest, RequestLimits},
 };
@@ -242,8 +243,13 @@ fn responses() -> Vec<Bytes> {
         uptime_ms: None,
         membership_index: 0,
         member_ids: Vec::new(),
+        broken_links: Vec::new(),
+        lacks_majority: false,
+        log_hangs: false,
     };
+    let broken_links = vec![BrokenLinkMessage::new(7, Traffic::Entries, Cause::NoResponse)];
     [
+        RpcResponse::Metadata(Metadata { broken_links, ..metadata.clone() }),
         RpcResponse::Metadata(metadata),
         RpcResponse::Results(Results::new(outcomes(), Level::Strong, Some(8))),
         RpcResponse::Index(u64::MAX),

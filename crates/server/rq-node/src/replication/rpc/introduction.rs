@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use rq_health::links::{BrokenLink, Cause, Traffic};
 use rq_sqlite::{Budget, SESSIONS, Settings};
 use rq_text::peer::PeerFailure;
 
@@ -92,7 +93,7 @@ pub(crate) struct Metadata {
     /// The index of the last log entry.
     #[prost(uint64, tag = "9")]
     pub(crate) last_index: u64,
-    /// The [`DiskState`], as a number.
+    /// The [`DiskState`], as a number. A node that cannot lead for another reason is `Stuck` too.
     #[prost(uint32, tag = "10")]
     pub(crate) disk: u32,
     // Tags 11 and 12 are retired.
@@ -174,6 +175,46 @@ pub(crate) struct Metadata {
     /// Whether the node is in the state [`CannotApply`](rq_api::disk::ApplyState::CannotApply).
     #[prost(bool, tag = "52")]
     pub(crate) cannot_apply: bool,
+    /// The node's broken links. They have no texts, so that the metadata passes where only small
+    /// packets do.
+    #[prost(message, repeated, tag = "53")]
+    pub(crate) broken_links: Vec<BrokenLinkMessage>,
+    /// Whether the node is a voter that cannot send entries to a majority.
+    #[prost(bool, tag = "54")]
+    pub(crate) lacks_majority: bool,
+    /// Whether the node's disk does not complete a write to the log.
+    #[prost(bool, tag = "55")]
+    pub(crate) log_hangs: bool,
+}
+
+/// A broken link from the node that sends the [`Metadata`].
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub(crate) struct BrokenLinkMessage {
+    /// The Raft ID of the member that is called.
+    #[prost(fixed64, tag = "1")]
+    pub(crate) to: u64,
+    /// Whether the link carries forwarded requests instead of log entries.
+    #[prost(bool, tag = "2")]
+    carries_requests: bool,
+    /// The [`Cause`], as a number.
+    #[prost(uint32, tag = "3")]
+    cause: u32,
+}
+
+impl BrokenLinkMessage {
+    pub(crate) fn new(to: u64, traffic: Traffic, cause: Cause) -> Self {
+        Self { to, carries_requests: traffic == Traffic::Requests, cause: cause as u32 }
+    }
+
+    pub(crate) fn traffic(&self) -> Traffic {
+        if self.carries_requests { Traffic::Requests } else { Traffic::Entries }
+    }
+
+    /// Decodes the link, given the node ID of the member that is called.
+    pub(crate) fn named(&self, to: String) -> BrokenLink {
+        let cause = Cause::from_number(self.cause);
+        BrokenLink { to, traffic: self.traffic(), cause, error: None }
+    }
 }
 
 impl Metadata {

@@ -160,6 +160,11 @@ impl Network for Line {
         })
     }
 
+    fn call_on_new_connection(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
+        // A new connection is not queued after held entries.
+        self.call(Call { lane: Lane::Service, ..call })
+    }
+
     fn resolve(&self, address: &str) -> BoxFuture<'static, Result<(), String>> {
         let known = !address.contains(".invalid:");
         let resolved = if known { Ok(()) } else { Err("nobody has this name".to_owned()) };

@@ -279,6 +279,43 @@ async fn a_write_ends_when_the_disks_of_all_followers_hang() {
     tight.cluster.close().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_follower_whose_log_hangs_is_unready_until_its_disk_responds() {
+    use_threads();
+    let tight = FillableCluster::new().await;
+    let follower = tight.node(1);
+    tight.world(1).hold_log(true);
+    insert_in_the_end(&tight.node(0), 2).await;
+    until("the hang is reported", || follower.status().impairments == [Impairment::LogHangs]).await;
+    let readiness = follower.check_ready(TEST_TIMEOUT, 0).await;
+    tight.world(1).hold_log(false);
+
+    assert!(matches!(readiness, Err(crate::Unready::Fault(reason)) if reason.contains("disk")));
+    until("the follower is ready again", || follower.is_ready()).await;
+    tight.cluster.close().await;
+}
+
+/// The purge is queued after an entry that takes long to become durable, as a large one does.
+#[tokio::test(start_paused = true)]
+async fn raft_keeps_running_while_a_purge_waits_for_the_disk() {
+    use_threads();
+    let tight = FillableCluster::new().await;
+    let follower = tight.node(1);
+    let log = follower.inner().replication.log.clone();
+    tight.world(1).hold_log(true);
+    insert_in_the_end(&tight.node(0), 2).await;
+    until("the entry is pending", || log.state().unflushed_bytes > 0).await;
+    follower.snapshot(Some(2)).await.unwrap();
+    until("the purge is queued", || log.state().purged.is_some()).await;
+
+    // This request is handled by the task of openraft that also handles heartbeats.
+    let consensus = &follower.inner().replication.consensus;
+    let response = tokio::time::timeout(TEST_TIMEOUT, consensus.is_initialized()).await;
+    tight.world(1).hold_log(false);
+    assert_eq!(response, Ok(Ok(true)));
+    tight.cluster.close().await;
+}
+
 /// A full log must not keep its node from voting: with one member down, the majority needs it.
 #[tokio::test(start_paused = true)]
 async fn tier2_a_member_whose_log_is_full_votes() {

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// A drain that outlasts the jumps of the simulated wall clock.
-const LONG_DRAIN: MemberChange = MemberChange::Drain(Duration::from_secs(24 * 60 * 60));
+pub(super) const LONG_DRAIN: MemberChange = MemberChange::Drain(Duration::from_secs(24 * 60 * 60));
 
 impl Story {
     /// Submits a change to the leader after `delay_ms`, for the membership that is current now.

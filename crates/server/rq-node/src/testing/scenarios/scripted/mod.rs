@@ -5,6 +5,7 @@ mod cancels;
 mod directories;
 mod drains;
 mod failovers;
+mod links;
 mod long_reads;
 mod long_writes;
 mod mounts;

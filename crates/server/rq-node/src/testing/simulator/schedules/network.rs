@@ -15,6 +15,7 @@ use std::{
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rq_sync::lock;
+use rq_text::peer::{PeerErrorKind, PeerFailure};
 use rq_transport::{Call, CallError, Handler, Lane, Network};
 use tokio::{sync::oneshot, time::Instant};
 
@@ -32,6 +33,26 @@ use crate::{
 
 /// A connection without traffic for this long is lost, with its calls.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+/// A link that drops large packets passes messages of up to this size.
+const SMALL_MESSAGE_BYTES: usize = 1300;
+/// The transport replaces a connection that has been silent for this long.
+const STALL_TIME: Duration = Duration::from_secs(5);
+/// The transport gives up connecting after this long.
+const CONNECT_TIME: Duration = Duration::from_secs(2);
+
+/// The state of the path from one node to another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum LinkState {
+    #[default]
+    Fine,
+    /// Large requests and responses are lost, and block their connection.
+    DropsLargePackets,
+    /// Only the open connection of [`Lane::Control`] works, as after a certificate has expired.
+    RefusesConnections,
+    /// No packet arrives, so TCP works in neither direction.
+    DropsEverything,
+}
 
 /// The network's fault rates, in thousandths.
 #[derive(Clone, Copy, Debug, Default)]
@@ -111,6 +132,10 @@ struct State {
     last_arrival: Instant,
     /// The messages that are held back, by caller and recipient.
     holds: BTreeMap<(String, String), Hold>,
+    /// The links that are not fine, by sender and recipient.
+    link_states: BTreeMap<(String, String), LinkState>,
+    /// Until when a lost large message blocks a connection, by caller, recipient and lane.
+    stalls: BTreeMap<(String, String, Lane), Instant>,
 }
 
 /// The half of a call that is held back.
@@ -132,6 +157,7 @@ struct Hold {
 type Station = (Arc<Host>, Option<Arc<dyn Handler>>);
 
 /// One node's side of the network.
+#[derive(Clone)]
 struct Line {
     air: SimulatedNetwork,
     own: String,
@@ -175,6 +201,8 @@ impl SimulatedNetwork {
             next_write_delay: None,
             last_arrival: Instant::now(),
             holds: BTreeMap::new(),
+            link_states: BTreeMap::new(),
+            stalls: BTreeMap::new(),
         };
         Self { state: Arc::new(Mutex::new(state)), trace, names: None }
     }
@@ -202,6 +230,16 @@ impl SimulatedNetwork {
     /// Drops all messages from one address to another.
     pub(crate) fn cut(&self, from: &str, to: &str) {
         lock(&self.state).cut.insert((from.to_owned(), to.to_owned()));
+    }
+
+    /// Sets the state of the link from one address to another.
+    pub(crate) fn set_link(&self, from: &str, to: &str, link_state: LinkState) {
+        lock(&self.state).link_states.insert((from.to_owned(), to.to_owned()), link_state);
+    }
+
+    fn link(&self, from: &str, to: &str) -> LinkState {
+        let state = lock(&self.state);
+        state.link_states.get(&(from.to_owned(), to.to_owned())).copied().unwrap_or_default()
     }
 
     /// Lets messages from one address to another pass again.
@@ -250,6 +288,8 @@ impl SimulatedNetwork {
         let mut state = lock(&self.state);
         state.cut.clear();
         state.holds.clear();
+        state.link_states.clear();
+        state.stalls.clear();
         state.refusing.clear();
         state.fault_rates = FaultRates { delay_ms: 2, ..FaultRates::default() };
     }
@@ -369,8 +409,57 @@ impl std::fmt::Debug for Line {
     }
 }
 
-impl Network for Line {
-    fn call(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
+/// Which connection carries a call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Connection {
+    OfLane,
+    New,
+}
+
+impl Line {
+    /// Makes a call over the links in their current states.
+    async fn call_over_link(self, call: Call, connection: Connection) -> Result<Bytes, CallError> {
+        let deadline = Instant::now() + call.timeout;
+        let outward = self.air.link(&self.own, &call.to);
+        let homeward = self.air.link(&call.to, &self.own);
+        if outward.max(homeward) == LinkState::DropsEverything {
+            tokio::time::sleep(call.timeout.min(CONNECT_TIME)).await;
+            return Err(CallError::NotSent("connection timed out".into()));
+        }
+        let is_open = connection == Connection::OfLane && call.lane == Lane::Control;
+        if outward == LinkState::RefusesConnections && !is_open {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            let kinds = [PeerErrorKind::ConnectionRefused];
+            return Err(CallError::NotSent(PeerFailure::new("connection refused", &kinds)));
+        }
+
+        // A lost message blocks all later ones on its connection.
+        let key = (self.own.clone(), call.to.clone(), call.lane);
+        let stalled_until = lock(&self.air.state).stalls.get(&key).copied();
+        let stalled_until = stalled_until
+            .filter(|until| connection == Connection::OfLane && *until > Instant::now());
+        let is_lost = |link: LinkState, message: &Bytes| {
+            link == LinkState::DropsLargePackets && message.len() > SMALL_MESSAGE_BYTES
+        };
+        if stalled_until.is_none() && !is_lost(outward, &call.request) {
+            // A new connection is not queued after the held messages of the lane.
+            let lane = if connection == Connection::New { Lane::Service } else { call.lane };
+            let response = self.transmit(Call { lane, ..call }).await?;
+            if !is_lost(homeward, &response) {
+                return Ok(response);
+            }
+        }
+
+        let until = stalled_until.unwrap_or_else(|| Instant::now() + STALL_TIME);
+        if connection == Connection::OfLane {
+            lock(&self.air.state).stalls.insert(key, until);
+        }
+        tokio::time::sleep_until(until.min(deadline)).await;
+        Err(CallError::NoResponse("no response".to_owned()))
+    }
+
+    /// Makes a call with random delays and faults.
+    fn transmit(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
         let (air, own, host) = (self.air.clone(), self.own.clone(), Arc::clone(&self.host));
         Box::pin(async move {
             if host.is_over() {
@@ -421,6 +510,16 @@ impl Network for Line {
             air.trace.note(|| format!("{own} > {to} {lane:?} {told}"));
             result
         })
+    }
+}
+
+impl Network for Line {
+    fn call(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
+        Box::pin(self.clone().call_over_link(call, Connection::OfLane))
+    }
+
+    fn call_on_new_connection(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
+        Box::pin(self.clone().call_over_link(call, Connection::New))
     }
 
     fn listen(&self, handler: Option<Arc<dyn Handler>>) {
