@@ -16,8 +16,8 @@ mod json;
 mod metrics;
 mod openapi;
 
-/// The commit of the last release, 0.9.0. `.ci/semver` reads this line too.
-const LAST_RELEASE: &str = "92b43c0d13b99d55025f7ae071376084d0641bd1";
+/// The commit of the last release, 0.10.0. `.ci/semver` reads this line too.
+const LAST_RELEASE: &str = "63531d05aeebcafddfe9286b96aef0e072b692bb";
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {

@@ -16,10 +16,12 @@ use tempfile::TempDir;
 
 use crate::clients::tool;
 
-/// A release that introduced a storage format.
+/// A release whose data is stored.
 pub(crate) struct Release {
     /// The number of the format.
     pub(crate) format: u32,
+    /// The name of the directories that hold its data and its programs.
+    pub(crate) directory: &'static str,
     commit: &'static str,
     /// The HTTP port of the stored single node. The stored cluster's ports start 10 higher.
     pub(crate) port: u16,
@@ -29,6 +31,7 @@ pub(crate) struct Release {
 
 pub(crate) const FORMAT_1: Release = Release {
     format: 1,
+    directory: "format-1",
     commit: "ec797c1b42d2f271bb2640debfccb8e2939a71c7",
     port: 4801,
     tables: 7,
@@ -36,6 +39,7 @@ pub(crate) const FORMAT_1: Release = Release {
 
 pub(crate) const FORMAT_2: Release = Release {
     format: 2,
+    directory: "format-2",
     commit: "4d629982a75ad3f815405117e92b4df4ec0fa4c5",
     port: 4901,
     tables: 5,
@@ -43,6 +47,7 @@ pub(crate) const FORMAT_2: Release = Release {
 
 pub(crate) const FORMAT_3: Release = Release {
     format: 3,
+    directory: "format-3",
     commit: "9fa88ae036713aa64d8c0c58dab76dd57fbf85f4",
     port: 4901,
     tables: 6,
@@ -50,6 +55,7 @@ pub(crate) const FORMAT_3: Release = Release {
 
 pub(crate) const FORMAT_4: Release = Release {
     format: 4,
+    directory: "format-4",
     commit: "b4f7222978ce194e9140a04ea8b0dd6acea3929f",
     port: 4901,
     tables: 6,
@@ -57,6 +63,7 @@ pub(crate) const FORMAT_4: Release = Release {
 
 pub(crate) const FORMAT_5: Release = Release {
     format: 5,
+    directory: "format-5",
     commit: "5ab883fc909e2adfaa0f970198e2c608694dd37f",
     port: 4901,
     tables: 6,
@@ -64,6 +71,7 @@ pub(crate) const FORMAT_5: Release = Release {
 
 pub(crate) const FORMAT_6: Release = Release {
     format: 6,
+    directory: "format-6",
     commit: "048b47fd00091e24131e36b5007fc1566cbff5b2",
     port: 4901,
     tables: 6,
@@ -71,6 +79,7 @@ pub(crate) const FORMAT_6: Release = Release {
 
 pub(crate) const FORMAT_7: Release = Release {
     format: 7,
+    directory: "format-7",
     commit: "0b8a6d5b42dc849280d7743f16e6da50cda425b3",
     port: 4901,
     tables: 6,
@@ -78,6 +87,7 @@ pub(crate) const FORMAT_7: Release = Release {
 
 pub(crate) const FORMAT_8: Release = Release {
     format: 8,
+    directory: "format-8",
     commit: "b7e6b9371dbb746fcc93e04648013aa7ac68d845",
     port: 4901,
     tables: 6,
@@ -85,6 +95,7 @@ pub(crate) const FORMAT_8: Release = Release {
 
 pub(crate) const FORMAT_9: Release = Release {
     format: 9,
+    directory: "format-9",
     commit: "bdbbae12c21986773d7c2a8a87e434554743094c",
     port: 4901,
     tables: 6,
@@ -92,16 +103,24 @@ pub(crate) const FORMAT_9: Release = Release {
 
 pub(crate) const FORMAT_10: Release = Release {
     format: 10,
+    directory: "format-10",
     commit: "92b43c0d13b99d55025f7ae071376084d0641bd1",
     port: 4901,
     tables: 6,
+};
+
+/// The last release. It has the format of 0.9.0.
+pub(crate) const RELEASE_0_10: Release = Release {
+    directory: "format-10-0.10.0",
+    commit: "63531d05aeebcafddfe9286b96aef0e072b692bb",
+    ..FORMAT_10
 };
 
 impl Release {
     /// Extracts the stored data into a temporary directory.
     pub(crate) fn data(&self) -> TempDir {
         let directory = TempDir::with_prefix("rq-release-").unwrap();
-        let archive = tests_root().join(format!("data/format-{}/data.tar.xz", self.format));
+        let archive = tests_root().join(format!("data/{}/data.tar.xz", self.directory));
         let mut tar = Command::new("tar");
         tar.args(["--no-same-owner", "-xJf"]).arg(archive).arg("-C").arg(directory.path());
         tool(&mut tar).unwrap();
@@ -136,7 +155,7 @@ impl Release {
 
     fn decompress(&self, name: &str, target: &Path) -> Result<(), String> {
         let directory = env::var_os("RQ_TEST_RELEASES").ok_or("RQ_TEST_RELEASES is not set")?;
-        let stored = Path::new(&directory).join(format!("format-{}/{name}.xz", self.format));
+        let stored = Path::new(&directory).join(format!("{}/{name}.xz", self.directory));
         let script = r#"xz -dc "$1" > "$2" && chmod +x "$2" && "$2" --version"#;
         let mut shell = Command::new("sh");
         tool(shell.args(["-c", script, "sh"]).arg(workspace_root().join(stored)).arg(target))

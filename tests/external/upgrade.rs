@@ -30,7 +30,7 @@ use crate::{
     isolation::{in_new_network, isolated},
     releases::{
         FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9,
-        FORMAT_10, Release,
+        FORMAT_10, RELEASE_0_10, Release,
     },
 };
 
@@ -73,6 +73,7 @@ pub(super) fn suites() -> Vec<Suite> {
     ]);
     suites.extend(suites_with_downgrades());
     suites.extend(suites_with_todays_rules());
+    suites.extend(suites_of_last_release());
     suites
 }
 
@@ -135,6 +136,32 @@ fn suites_with_todays_rules() -> Vec<Suite> {
         suite!("format_10", FORMAT_10, errors_cross_between_the_releases, need_rqd),
         suite!("format_10", FORMAT_10, one_command_upgrades_the_cluster, need_rqd),
         suite!("format_10", FORMAT_10, rolling_upgrade_under_load, need_rqd),
+    ]
+}
+
+fn suites_of_last_release() -> Vec<Suite> {
+    let need_rqd = || need_tools().and_then(|()| RELEASE_0_10.rqd().map(drop));
+    vec![
+        suite!("format_10_0_10_0", RELEASE_0_10, a_single_node_opens, need_tools),
+        suite!("format_10_0_10_0", RELEASE_0_10, a_stopped_cluster_opens, need_tools),
+        suite!("format_10_0_10_0", RELEASE_0_10, backups_and_archives_restore, need_tools),
+        suite!("format_10_0_10_0", RELEASE_0_10, the_change_stream_continues, need_tools),
+        suite!("format_10_0_10_0", RELEASE_0_10, recorded_writes_are_undone, need_tools),
+        suite!("format_10_0_10_0", RELEASE_0_10, recorded_migrations_are_undone, need_tools),
+        suite!("format_10_0_10_0", RELEASE_0_10, stored_maintenance_continues, need_tools),
+        suite!("format_10_0_10_0", RELEASE_0_10, a_stored_shrink_continues, need_tools),
+        suite!("format_10_0_10_0", RELEASE_0_10, watched_databases_restore, need_tools),
+        suite!(
+            "format_10_0_10_0",
+            RELEASE_0_10,
+            a_cluster_is_downgraded_without_the_flag,
+            need_rqd
+        ),
+        suite!("format_10_0_10_0", RELEASE_0_10, a_compatible_cluster_is_downgraded, need_rqd),
+        suite!("format_10_0_10_0", RELEASE_0_10, mixed_versions_interoperate, need_rqd),
+        suite!("format_10_0_10_0", RELEASE_0_10, errors_cross_between_the_releases, need_rqd),
+        suite!("format_10_0_10_0", RELEASE_0_10, one_command_upgrades_the_cluster, need_rqd),
+        suite!("format_10_0_10_0", RELEASE_0_10, rolling_upgrade_under_load, need_rqd),
     ]
 }
 

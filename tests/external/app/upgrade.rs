@@ -7,11 +7,14 @@ use rq_tests::{Mount, app, binaries, lan, wait_until};
 use crate::{
     clients::{source, tool},
     mount::{need_fuse, rqctl, shell},
-    releases::{FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, Release},
+    releases::{
+        FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10, Release,
+    },
     upgrade::start_at,
 };
 
-const RELEASES: [Release; 6] = [FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10];
+const RELEASES: [Release; 7] =
+    [FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10];
 /// The HTTP port of the first stored node.
 const FIRST_PORT: u16 = 4921;
 /// Connects to the node with the stored Compose project.

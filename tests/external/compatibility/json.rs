@@ -8,7 +8,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::Interface;
-use crate::releases::FORMAT_10;
+use crate::releases::RELEASE_0_10;
 
 /// The commands, in their order. Commas separate the arguments.
 const COMMANDS: &[&str] = &[
@@ -51,11 +51,11 @@ const COMMANDS: &[&str] = &[
 ];
 
 pub(super) fn need() -> Result<(), String> {
-    FORMAT_10.rqd().and(FORMAT_10.rqctl()).map(drop)
+    RELEASE_0_10.rqd().and(RELEASE_0_10.rqctl()).map(drop)
 }
 
 pub(super) fn keys_and_exit_codes_are_kept() {
-    let released = observe(&FORMAT_10.rqd().unwrap(), &FORMAT_10.rqctl().unwrap());
+    let released = observe(&RELEASE_0_10.rqd().unwrap(), &RELEASE_0_10.rqctl().unwrap());
     let current = observe(binaries::rqd(), binaries::rqctl());
     assert!(released.offers.contains("backup,list,backups: $[].manifest.sha256"));
     assert!(released.offers.contains("backup,show,missing: exit code 9"));

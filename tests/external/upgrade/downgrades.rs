@@ -15,11 +15,12 @@ const NO_STEP_LIMIT: &str = "-limit-write-steps=0";
 
 /// The name of a release as a value of the flag.
 fn name_of(release: &Release) -> &'static str {
-    match release.format {
-        8 => "0.7",
-        9 => "0.8",
-        10 => "0.9",
-        format => panic!("-stay-compatible does not take the release of format {format}"),
+    match release.directory {
+        "format-8" => "0.7",
+        "format-9" => "0.8",
+        "format-10" => "0.9",
+        "format-10-0.10.0" => "0.10",
+        other => panic!("-stay-compatible does not take the release of {other}"),
     }
 }
 
