@@ -138,3 +138,18 @@ tests:
         exp_samples:
           - { labels: '{alertname="RqVoterLags"}', value: 1 }
           - { labels: '{alertname="RqNoSpaceForSnapshot",instance="b"}', value: 1 }
+  - name: a link is broken in one cluster, and a node is down in another
+    interval: 1m
+    input_series:
+      - { series: 'rq_members{job="rq",instance="a"}', values: 2+0x20 }
+      - { series: 'rq_members{job="rq",instance="b"}', values: 2+0x20 }
+      - { series: 'rq_link_broken{job="rq",instance="a",member="b",traffic="entries"}', values: 1+0x20 }
+      - { series: 'rq_link_broken{job="rq",instance="a",member="b",traffic="requests"}', values: 1+0x20 }
+      - { series: 'rq_link_broken{job="rq",instance="b",member="a",traffic="entries"}', values: 0+0x20 }
+      - { series: 'rq_members{job="other",instance="c"}', values: 2+0x20 }
+      - { series: 'rq_link_broken{job="other",instance="c",member="d",traffic="entries"}', values: 1+0x20 }
+    promql_expr_test:
+      - expr: count by (instance, member) (ALERTS{alertname="RqLinkBroken",alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{instance="a",member="b"}', value: 1 }

@@ -86,6 +86,9 @@ mod small_memory;
 /// Partitions, slow links, full disks, pauses and clock jumps.
 mod nemesis;
 
+/// Links that fail in part, and imperfect ones that must raise no alarm.
+mod links;
+
 /// Host names whose addresses change, with slow or no DNS.
 mod names;
 
@@ -177,6 +180,7 @@ fn main() -> ExitCode {
         tls_matrix::suites(),
         deployments::suites(),
         nemesis::suites(),
+        links::suites(),
         names::suites(),
         wrong_clock::suites(),
         mount::suites(),

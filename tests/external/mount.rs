@@ -67,6 +67,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(failures::a_stalled_writer_loses_the_lock),
         suite!(failures::damaged_pages_stop_no_node),
         suite!(failures::a_commit_at_the_limit_causes_no_election),
+        suite!(failures::a_commit_larger_than_the_log_limit_causes_no_election),
         suite!(starting::a_damaged_cache_is_repaired),
         suite!(starting::the_cache_of_another_cluster_is_set_aside),
         suite!(starting::each_failure_names_its_remedy),

@@ -62,7 +62,7 @@ pub(crate) fn suites() -> Vec<Suite> {
     ]
 }
 
-fn need_network() -> Result<(), String> {
+pub(crate) fn need_network() -> Result<(), String> {
     static FOUND: LazyLock<Result<(), String>> = LazyLock::new(|| Network::create(1, 0).map(drop));
     FOUND.clone()
 }

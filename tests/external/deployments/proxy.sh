@@ -28,6 +28,7 @@ configuration() { block proxies db1:4001 "$proxy" | sed "s|/etc/rq-proxy|$PWD/fi
 start_haproxy() {
   configuration >haproxy.cfg
   haproxy -q -n 200 -f haproxy.cfg &
+  proxy_process=$!
 }
 
 start_nginx() {
@@ -98,4 +99,23 @@ lose_a_follower() {
   has_notes 'first\+second\+a\+b\+c\+d'
 }
 
-run_parts start_cluster start_proxy run_a_transaction check_origins stream_changes back_up_and_restore lose_a_follower
+# Loses a second node, and adds the manual's backend for that case.
+read_without_a_quorum() {
+  [ "$proxy" = haproxy ] || return 0
+  local addition leader
+  addition=$(block proxies running_nodes haproxy | sed "s|/etc/rq-proxy|$PWD/files|")
+  { sed "/default_backend/a $(head -n 1 <<<"$addition")" haproxy.cfg && tail -n +2 <<<"$addition"; } >stale.cfg
+  leader=$(rqctl leader show -o name)
+  kill -9 "${node_process[$leader]}"
+  eventually fails_with 503 request '/db/query?level=none&q=SELECT+1'
+
+  kill "$proxy_process"
+  wait "$proxy_process" || true
+  haproxy -q -n 200 -f stale.cfg &
+  # HAProxy counts a node as ready until its first check has failed.
+  sleep 3
+  eventually prints second request '/db/query?level=none&q=SELECT+text+FROM+notes'
+  fails_with 503 request /readyz
+}
+
+run_parts start_cluster start_proxy run_a_transaction check_origins stream_changes back_up_and_restore lose_a_follower read_without_a_quorum

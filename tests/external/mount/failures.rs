@@ -163,6 +163,22 @@ pub(super) fn a_commit_at_the_limit_causes_no_election() {
     );
 }
 
+/// Such an entry takes the log past its limit, so that it is purged, and needs a segment of its own.
+pub(super) fn a_commit_larger_than_the_log_limit_causes_no_election() {
+    let cluster = Cluster::builder(3).flags(["-limit-mount-commit=300MiB"]).start();
+    let mount = Mount::start(&cluster.http_addrs(), &[]);
+    let connection = connect(&mount.database());
+    connection.execute_batch("CREATE TABLE t (x)").unwrap();
+    let term = || cluster.status(cluster.wait_leader()).unwrap().term;
+    let insert = "INSERT INTO t SELECT randomblob(53000000) FROM (VALUES (1), (2), (3), (4), (5))";
+    // A stall of the machine can cause an election too, but not twice in a row.
+    assert!((0..2).any(|_| {
+        let before = term();
+        connection.execute_batch(insert).unwrap();
+        term() == before
+    }));
+}
+
 pub(super) fn damaged_pages_stop_no_node() {
     let mut cluster = Cluster::builder(3).errors_expected().start();
     let mount = Mount::start(&cluster.http_addrs(), &[]);

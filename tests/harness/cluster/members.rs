@@ -27,7 +27,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const LOG_LINES_SHOWN: usize = 60;
 
 /// The HTTP and Raft ports of a member that has its own IP address.
-const PORTS: (u16, u16) = (4001, 4002);
+const PORTS: (u16, u16) = (4001, super::network::INTERNODE_PORT);
 
 /// How the members of a new cluster find each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

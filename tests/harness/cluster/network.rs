@@ -10,7 +10,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::BinaryHeap,
+    collections::{BinaryHeap, HashSet},
     fs,
     net::Ipv4Addr,
     path::Path,
@@ -33,6 +33,16 @@ const PREFIX: &str = "rqt-";
 /// The MTU. Jumbo frames reduce the number of packets in bulk transfers.
 const MTU: u16 = 9000;
 
+/// The protocol number of TCP in an IP header.
+const TCP: u8 = 6;
+
+/// The internode port of every member.
+pub(super) const INTERNODE_PORT: u16 = 4002;
+
+/// The first bytes of an internode connection, and the code of the lane `Control` after them.
+const HANDSHAKE_MAGIC: &[u8] = b"\xf1rq-node";
+const CONTROL_LANE: u8 = 1;
+
 /// The longest queueing delay on a rate-limited link. Packets beyond it are dropped.
 const QUEUE_TIME_MAX: Duration = Duration::from_millis(200);
 
@@ -49,6 +59,11 @@ pub struct Link {
     pub jitter: Duration,
     /// The bandwidth in bytes per second, or 0 for no limit.
     pub bytes_per_second: u64,
+    /// Larger packets are dropped without an ICMP message; 0 for no limit.
+    pub packet_bytes_max: usize,
+    /// Whether packets to the internode port pass only on connections of the lane `Control` that
+    /// are already open. This needs nodes without TLS.
+    pub passes_only_open_control: bool,
 }
 
 impl Link {
@@ -59,6 +74,8 @@ impl Link {
         delay: Duration::ZERO,
         jitter: Duration::ZERO,
         bytes_per_second: 0,
+        packet_bytes_max: 0,
+        passes_only_open_control: false,
     };
 }
 
@@ -218,6 +235,8 @@ struct State {
     free_at: Vec<Vec<Instant>>,
     random: Random,
     lost: u64,
+    /// The sender and the source port of each connection of the lane `Control`.
+    control_connections: HashSet<(usize, u16)>,
     ended: bool,
 }
 
@@ -229,18 +248,41 @@ impl State {
             free_at: vec![vec![now; members + 1]; members + 1],
             random: Random::new(seed),
             lost: 0,
+            control_connections: HashSet::new(),
             ended: false,
         }
     }
 
+    /// Whether a packet belongs to a known connection of the lane `Control`, or is not sent to the
+    /// internode port at all. The handshake of a connection makes it known.
+    fn is_open_control(&mut self, from: usize, packet: &[u8]) -> bool {
+        let segment = &packet[usize::from(packet[0] & 0xf) * 4..];
+        let port = |offset: usize| u16::from_be_bytes([segment[offset], segment[offset + 1]]);
+        if packet[9] != TCP || port(2) != INTERNODE_PORT {
+            return true;
+        }
+        let payload = &segment[usize::from(segment[12] >> 4) * 4..];
+        if payload.starts_with(HANDSHAKE_MAGIC) && payload.get(12) == Some(&CONTROL_LANE) {
+            self.control_connections.insert((from, port(0)));
+        }
+        self.control_connections.contains(&(from, port(0)))
+    }
+
     /// When a packet arrives: `Some(None)` for at once, `None` for never.
     #[expect(clippy::option_option, reason = "never, at once, and later are three things")]
-    fn arrival(&mut self, from: usize, to: usize, bytes: usize) -> Option<Option<Instant>> {
+    fn arrival(&mut self, from: usize, to: usize, packet: &[u8]) -> Option<Option<Instant>> {
         let link = self.links[from][to];
+        let bytes = packet.len();
+        let is_too_large = link.packet_bytes_max > 0 && bytes > link.packet_bytes_max;
+        let is_filtered = !self.is_open_control(from, packet) && link.passes_only_open_control;
         if link == Link::default() {
             return Some(None);
         }
-        if link.cut || self.random.below(1000) < u64::from(link.loss_permille) {
+        if link.cut
+            || is_too_large
+            || is_filtered
+            || self.random.below(1000) < u64::from(link.loss_permille)
+        {
             self.lost += 1;
             return None;
         }
@@ -288,7 +330,7 @@ impl Switch {
             // The device's namespace was removed. The threads of the other devices continue.
             let Ok(length) = received else { return };
             let Some(to) = self.receiver(&packet[..length]) else { continue };
-            let Some(arrival) = self.state().arrival(from, to, length) else { continue };
+            let Some(arrival) = self.state().arrival(from, to, &packet[..length]) else { continue };
             number += 1;
             match arrival {
                 None => self.deliver(to, &packet[..length]),
