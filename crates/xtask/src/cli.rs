@@ -224,6 +224,9 @@ pub(crate) enum Benchmark {
     App,
     /// The failover and the idle load of a Compose project; needs root, and Docker as for the external tests.
     Compose,
+    /// The cost of detecting failures, beside --peer: an idle cluster, the write rate, and the pauses after a killed and a
+    /// vanished leader.
+    Liveness,
     /// Write latency during snapshots, backups, long reads and a join, with one node and with three.
     Pauses,
     /// Ordered inserts into a table of 100 million rows, compared with one of a million.

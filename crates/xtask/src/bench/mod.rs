@@ -141,6 +141,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         }
         Benchmark::Cluster => cluster::measure(&mut bench)?,
         Benchmark::Writes => writes::measure(&mut bench)?,
+        Benchmark::Liveness => writes::liveness::measure(&mut bench)?,
         Benchmark::Transactions => transactions::measure(&mut bench, arguments)?,
         Benchmark::Mount => mount::measure(&bench, arguments)?,
         Benchmark::App => app::measure(&bench, arguments)?,

@@ -32,6 +32,15 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a client waits after an error.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(5);
 
+/// How a leader fails.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Loss {
+    /// The process exits, so its port refuses connections.
+    Killed,
+    /// The process stops responding.
+    Vanished,
+}
+
 /// What clients saw.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Outage {
@@ -57,8 +66,9 @@ pub(super) fn measure(bench: &mut Bench, programs: &[PathBuf]) -> Vec<Outage> {
         output::note(&format!("failovers of {}", program.display()));
         let mut cluster =
             Setup::THREE_NODES.start(bench, program.clone(), &format!("kills{number}"));
-        let outage =
-            (0..KILLS).map(|_| kill_leader(&mut cluster)).fold(Outage::default(), Outage::add);
+        let outage = (0..KILLS)
+            .map(|_| lose_leader(&mut cluster, Loss::Killed))
+            .fold(Outage::default(), Outage::add);
         let stored = cluster.node(cluster.wait_leader()).value("SELECT count(*) FROM foo");
         let Outage { acknowledged, errors, .. } = outage;
         if !stored
@@ -75,7 +85,8 @@ pub(super) fn measure(bench: &mut Bench, programs: &[PathBuf]) -> Vec<Outage> {
     outages.collect()
 }
 
-fn kill_leader(cluster: &mut Cluster) -> Outage {
+/// Ends the leader under load, and then starts it again.
+pub(super) fn lose_leader(cluster: &mut Cluster, loss: Loss) -> Outage {
     let leader = cluster.wait_leader();
     let mut followers = cluster.http_addrs();
     followers.remove(leader);
@@ -87,14 +98,20 @@ fn kill_leader(cluster: &mut Cluster) -> Outage {
         };
         let clients: Vec<_> = (0..CLIENTS).map(start).collect();
         thread::sleep(LOAD_TIME);
-        cluster.kill(leader);
+        match loss {
+            Loss::Killed => cluster.kill(leader),
+            Loss::Vanished => cluster.pause(leader),
+        }
         thread::sleep(LOAD_TIME);
         is_over.store(true, Ordering::Relaxed);
         let seen =
             clients.into_iter().map(|client| client.join().expect("a client does not panic"));
         seen.fold(Outage::default(), Outage::add)
     });
-    cluster.launch_again(leader);
+    match loss {
+        Loss::Killed => cluster.launch_again(leader),
+        Loss::Vanished => cluster.resume(leader),
+    }
     cluster.wait_ready(leader);
     outage
 }

@@ -6,6 +6,7 @@
 mod baseline;
 mod costs;
 mod failovers;
+pub(super) mod liveness;
 pub(super) mod pausing;
 mod pausing_workloads;
 mod report;
