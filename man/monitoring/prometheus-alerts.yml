@@ -46,6 +46,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is impaired: {{ $labels.kind }}"
           description: "Run rqctl status for details and the next step."
+      - alert: RqLinkBroken
+        # The links to a node that is down are broken too. RqNodeDown or RqNodeMissing reports that.
+        expr: max by (job, instance, member) (rq_link_broken) == 1 and on (job) count by (job) (rq_members) >= max by (job) (rq_members)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "The link from {{ $labels.instance }} to node {{ $labels.member }} is broken"
+          description: "Run rqctl status for the likely cause, and see rqctl runbook split-network."
       - alert: RqDatabaseDamaged
         expr: rq_impaired{kind="damaged"} == 1
         for: 1m
