@@ -118,6 +118,8 @@ impl Membership {
             let Peer { name, raft_addr, .. } = &member.peer;
             let is_unreachable =
                 member.raft_id != self.base.identity.raft_id && *since_response > limit;
+            // The age starts again when this leader regains its lease, also without a response.
+            let has_responded = member.since_response.is_some_and(|elapsed| elapsed <= limit);
             if is_unreachable && unreachable.insert(member.raft_id) {
                 // The announced address is unreachable, so fall back to the one in the membership.
                 self.base.identity.record_address(member.raft_id, raft_addr);
@@ -126,7 +128,7 @@ impl Membership {
                     component = "store",
                     "node {name} at {raft_addr} is unreachable; retrying"
                 );
-            } else if !is_unreachable && unreachable.remove(&member.raft_id) {
+            } else if has_responded && unreachable.remove(&member.raft_id) {
                 tracing::info!(
                     component = "store",
                     "node {name} at {raft_addr} is reachable again"
