@@ -153,7 +153,7 @@ impl Site {
         }
     }
 
-    /// Starts the packaged HAProxy with the manual's configuration for both databases.
+    /// Starts the packaged `haproxy` with the manual's configuration for both databases.
     pub(super) fn start_proxy(&self) {
         let sections = [("proxies", "frontend"), ("databases", "listen")]
             .map(|(page, text)| manual::block_with(page, "haproxy", text).join("\n") + "\n");

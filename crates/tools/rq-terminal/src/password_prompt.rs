@@ -74,7 +74,7 @@ fn read_line_until_signal(input: File) -> Result<io::Result<String>, Failure> {
         match input.read_line(&mut line) {
             Ok(_) => return Ok(Ok(line.trim_end_matches(['\r', '\n']).to_owned())),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                thread::sleep(PROMPT_POLL_INTERVAL)
+                thread::sleep(PROMPT_POLL_INTERVAL);
             }
             Err(error) => return Ok(Err(error)),
         }

@@ -215,6 +215,7 @@ impl Bench {
             Benchmark::Node
             | Benchmark::Cluster
             | Benchmark::Writes
+            | Benchmark::Liveness
             | Benchmark::Growth
             | Benchmark::History
             | Benchmark::Transactions => {

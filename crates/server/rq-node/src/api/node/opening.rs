@@ -207,15 +207,7 @@ impl LowerLayers {
             applied.is_some(),
         );
         let transfers = Arc::new(transfers(options, environment));
-        let connector = Connector::new(
-            Arc::clone(&environment.network),
-            Arc::clone(&cluster),
-            Arc::clone(&transfers),
-            engine.wal.clone(),
-            Arc::clone(&engine.incoming_loads),
-            log.state().next,
-            options.timing.election_timeout,
-        );
+        let connector = connector(options, environment, &cluster, &transfers, &engine, &log);
         let consensus =
             Consensus::start(connector, Arc::clone(&health), &options.timing, store, machine)
                 .await?;
@@ -324,6 +316,26 @@ fn receiver(
     let files = Arc::clone(&environment.files);
     let replacer = engine.applier.replacer().clone();
     (Receiver::new(files, gauge, paths.scratch, replacer, environment.execution, install), repair)
+}
+
+/// Creates the connector through which Raft reaches the other members.
+fn connector(
+    options: &Options,
+    environment: &Environment,
+    cluster: &Arc<LocalIdentity>,
+    transfers: &Arc<Transfers>,
+    engine: &Engine,
+    log: &Log,
+) -> Connector {
+    Connector::new(
+        Arc::clone(&environment.network),
+        Arc::clone(cluster),
+        Arc::clone(transfers),
+        engine.wal.clone(),
+        Arc::clone(&engine.incoming_loads),
+        log.state().next,
+        options.timing.election_timeout,
+    )
 }
 
 /// Configures the sending of snapshots.

@@ -15,7 +15,7 @@ use rq_health::{
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::{
-    Level, MemberChange, Unready,
+    Level, Unready,
     replication::rpc::message::BrokenLinkMessage,
     testing::simulator::{
         node::{simulated_runtime, write},
