@@ -5,7 +5,6 @@ use std::{
     process::{Command, Stdio},
 };
 
-use rq_terminal::failure::Exit;
 use serde_json::{Value, json};
 
 use crate::{
@@ -344,33 +343,29 @@ fn holding_node(is_leaderless: bool, allows_readiness: bool) -> Server {
 }
 
 #[test]
-fn tier2_a_load_waits_for_a_long_write_but_not_for_a_cluster_without_a_leader() {
+fn tier2_a_load_reports_a_lost_leader_and_keeps_waiting() {
     let home = home();
     fs::write(home.path().join("a.csv"), "id\n1\n").unwrap();
-    let start = |node: &Server, log: &str, more: &[&str]| {
-        let words = [&["load", "a.csv", "--table", "t", "--host", &node.address], more].concat();
-        let stderr = fs::File::create(home.path().join(log)).unwrap();
-        program(home.path(), &words).stderr(stderr).spawn().unwrap()
-    };
     let said = |log: &str| fs::read_to_string(home.path().join(log)).unwrap();
-    let nodes = [(false, true), (false, false), (true, true), (true, false)]
-        .map(|(is_leaderless, allows_readiness)| holding_node(is_leaderless, allows_readiness));
-    let waiting = [
-        start(&nodes[0], "working", &[]),
-        start(&nodes[1], "restricted", &[]),
-        start(&nodes[2], "patient", &["--timeout", "1h"]),
+    let cases = [
+        ("working", false, true),
+        ("restricted", false, false),
+        ("lost", true, true),
+        ("lost-restricted", true, false),
     ];
-    let ending = [("lost", &nodes[2]), ("lost-restricted", &nodes[3])]
-        .map(|(log, node)| (log, start(node, log, &[])));
+    let loads = cases.map(|(log, is_leaderless, allows_readiness)| {
+        let node = holding_node(is_leaderless, allows_readiness);
+        let words = ["load", "a.csv", "--table", "t", "--host", &node.address];
+        let stderr = fs::File::create(home.path().join(log)).unwrap();
+        let load = program(home.path(), &words).stderr(stderr).spawn().unwrap();
+        (node, load)
+    });
 
-    for (log, mut load) in ending {
-        assert_eq!(load.wait().unwrap().code(), Some(Exit::OutcomeUnknown as i32), "{}", said(log));
-        assert!(
-            said(log).contains("no leader") && said(log).contains("Lines 2 to 2 may or may not")
-        );
+    for log in ["lost", "lost-restricted"] {
+        deadline::wait_until(|| said(log).contains("still waiting: the cluster has no leader"));
     }
-    deadline::wait_until(|| said("patient").contains("still waiting: the cluster has no leader"));
-    for mut load in waiting {
+    // The batch can still commit when the quorum returns.
+    for (_node, mut load) in loads {
         assert_eq!(load.try_wait().unwrap(), None);
         load.kill().unwrap();
         load.wait().unwrap();

@@ -74,15 +74,15 @@ pub async fn watch<'a>(
     }
 }
 
-/// Waits until the cluster has been without a leader for a while, and returns a message that says so.
-pub async fn lost_leader(client: &Client) -> String {
+/// Waits until the cluster has been without a leader for a while.
+async fn lost_leader(client: &Client) {
     let mut last_seen = Instant::now();
     loop {
         sleep(LEADER_CHECK_INTERVAL).await;
         if may_have_leader(client).await {
             last_seen = Instant::now();
         } else if last_seen.elapsed() >= LEADERLESS_TIMEOUT {
-            return "the cluster has no leader, or no host responds; see rqctl status".to_owned();
+            return;
         }
     }
 }
@@ -96,7 +96,8 @@ pub async fn report_lost_leader<'a>(
     loop {
         sleep(LEADER_CHECK_INTERVAL).await;
         let Some(client) = client() else { continue };
-        say(&format!("still waiting: {}", lost_leader(client).await));
+        lost_leader(client).await;
+        say("still waiting: the cluster has no leader, or no host responds; see rqctl status");
         while !may_have_leader(client).await {
             sleep(LEADER_CHECK_INTERVAL).await;
         }

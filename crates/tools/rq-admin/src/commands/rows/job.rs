@@ -21,8 +21,6 @@ pub(super) struct Job {
     /// Sent before each batch.
     pub(super) pragmas: Vec<Statement>,
     pub(super) is_quiet: bool,
-    /// Whether `--timeout` says how long to wait for a batch.
-    pub(super) has_timeout: bool,
     pub(super) progress: ProgressMode,
 }
 

@@ -162,11 +162,10 @@ async fn prepare(
         None => None,
     };
     let (is_quiet, progress) = (context.global.quiet, context.progress());
-    let has_timeout = context.global.timeout.is_some();
     let (path, rows, pragmas) = (path.to_owned(), rows.clone(), context.pragmas.clone());
     let checked = spool::in_thread(move |is_wanted| {
         let form = form(&path, &mut file, &rows, &table).map_err(|wrong| failure(&name, &wrong))?;
-        let job = Job { name, form, rows, pragmas, is_quiet, has_timeout, progress };
+        let job = Job { name, form, rows, pragmas, is_quiet, progress };
         let mut checked = check::check(&job, &file, table, is_wanted)?;
         if let Some(keys) = keys {
             keys.expect_one(&checked.table, &checked.first)?;

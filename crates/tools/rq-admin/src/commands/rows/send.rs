@@ -16,7 +16,6 @@ use rq_client::{Client, Statement, Value};
 use rq_rows::FileError;
 use rq_terminal::{
     failure::{Exit, Failure, of_code},
-    long_write,
     results::first_rows,
     terminal,
 };
@@ -249,9 +248,6 @@ impl<'a> Sender<'a> {
             let mut call = pin!(self.client.execute(statements, &params));
             let sent = tokio::select! {
                 sent = &mut call => sent,
-                reason = Box::pin(long_write::lost_leader(self.client)), if !self.job.has_timeout => {
-                    return Err(unknown(self, &reason));
-                }
                 failure = &mut *stop => {
                     self.ending = Some(failure.exit);
                     let Ok(sent) = timeout(STOP_TIMEOUT, call).await else {
