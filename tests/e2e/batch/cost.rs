@@ -185,13 +185,18 @@ fn measure(node: &Node, relay: &RecordingRelay, sql: &str, rows: u32) -> (u64, b
     (steps, output.contains("To avoid that"))
 }
 
-/// Checks that four times the rows cost at most five times the steps, unless the plan `may_warn` and does.
-fn check_growth(statements: &[&str], may_warn: bool) {
+fn start_behind_relay() -> (Node, RecordingRelay) {
     // A job turns to the address that the node advertises.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let advertised = format!("-http-adv-addr={}", listener.local_addr().unwrap());
     let node = Node::builder().flags([advertised]).start();
     let relay = RecordingRelay::start(listener, &node);
+    (node, relay)
+}
+
+/// Checks that four times the rows cost at most five times the steps, unless the plan `may_warn` and does.
+fn check_growth(statements: &[&str], may_warn: bool) {
+    let (node, relay) = start_behind_relay();
     let mut failures = Vec::new();
     for sql in statements {
         let (small, has_warned) = measure(&node, &relay, sql, SMALL_ROWS);
@@ -220,4 +225,18 @@ fn small_lookups_and_indexed_joins_cost_linear_time() {
 #[test]
 fn the_plan_warns_of_a_statement_that_costs_more() {
     check_growth(DOUBTFUL, true);
+}
+
+#[test]
+fn a_subquery_that_yields_keys_is_not_scanned_for_each_row() {
+    const SUMS: &str = "(SELECT id, sum(total) AS s FROM keyed GROUP BY id) AS g";
+    let (node, relay) = start_behind_relay();
+    for sql in [
+        format!("UPDATE t SET n = s FROM {SUMS} WHERE t.id = CAST(g.id AS INTEGER)"),
+        format!("UPDATE t AS a SET n = s FROM {SUMS} WHERE a.id = g.id + 1"),
+        format!("UPDATE named SET n = s FROM {SUMS} WHERE name = lower(g.id)"),
+    ] {
+        let (steps, _) = measure(&node, &relay, &sql, SMALL_ROWS);
+        assert!(steps < u64::from(SMALL_ROWS).pow(2), "{steps} steps: {sql}");
+    }
 }

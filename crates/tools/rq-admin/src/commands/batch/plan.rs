@@ -17,7 +17,7 @@ use super::{
     key::Key,
     position::{KeyRange, Position},
     queries::{Queries, TableKey},
-    row_ids,
+    row_ids, scans,
 };
 use crate::{
     cli::Batch,
@@ -169,9 +169,16 @@ pub(super) async fn analyze(
     );
     // The version comes first, so that any later change of the schema is noticed.
     let compiled = format!("EXPLAIN QUERY PLAN {sql}");
-    let queries =
-        [SCHEMA_VERSION, LIST_DEFINITIONS, &compiled, &key_columns, "PRAGMA foreign_keys"];
-    let [version, objects, steps, key_columns, foreign_keys] =
+    let lookups = scans::unique_lookups_query(&statement.table);
+    let queries = [
+        SCHEMA_VERSION,
+        LIST_DEFINITIONS,
+        &compiled,
+        &key_columns,
+        &lookups,
+        "PRAGMA foreign_keys",
+    ];
+    let [version, objects, steps, key_columns, lookups, foreign_keys] =
         connection.read(queries, QUERY_TIMEOUT).await?;
     let (objects, enforces_foreign_keys) = (definitions(objects), integer(&foreign_keys)? != 0);
     let table = objects
@@ -200,12 +207,13 @@ pub(super) async fn analyze(
     }
     Ok(Queries {
         sql: sql.to_owned(),
+        computes_whole_subquery: computes_whole_subquery(&steps),
+        is_driven_by_subquery: scans::is_driven_by_subquery(&statement, steps, &lookups),
         statement,
         key,
         schema_version: integer(&version)?,
         objects,
         enforces_foreign_keys,
-        computes_whole_subquery: computes_whole_subquery(&steps),
     })
 }
 

@@ -22,6 +22,8 @@ pub(super) struct Queries {
     pub(super) enforces_foreign_keys: bool,
     /// Whether SQLite computes a subquery, view or common table expression of the statement whole.
     pub(super) computes_whole_subquery: bool,
+    /// Whether `FROM` is one such subquery, each of whose rows finds one row by a unique key.
+    pub(super) is_driven_by_subquery: bool,
 }
 
 /// The columns in whose order a job visits the rows.
@@ -39,6 +41,24 @@ pub(super) struct TableKey {
 impl Queries {
     /// The condition that the statement changes a row.
     pub(super) fn matches(&self) -> String {
+        let Some(from) = self.statement.from.as_ref().filter(|_| self.is_driven_by_subquery) else {
+            return self.matches_for_each_row();
+        };
+
+        // This join costs no more than the subquery, which each batch computes anyway. In the other
+        // direction, SQLite could not index a comparison such as `t.id = CAST(s.id AS INTEGER)`.
+        let condition = self.statement.condition.as_deref().unwrap_or("1");
+        let columns = self.columns();
+        format!(
+            "({}) IN (SELECT {} FROM {from}, {} WHERE {condition})",
+            self.collated(&columns, ""),
+            columns.join(", "),
+            self.target()
+        )
+    }
+
+    /// Like [`Self::matches`], but SQLite always searches the `FROM` clause for each row.
+    pub(super) fn matches_for_each_row(&self) -> String {
         let condition = self.statement.condition.as_deref().unwrap_or("1");
         match &self.statement.from {
             // SQLite runs the first subquery of FROM again for each row. It computes any later one

@@ -9,6 +9,7 @@ use rq_api::results::Cell;
 use rq_client::Statement;
 use rq_sql::{
     batch::{BatchStatement, marker},
+    literal::quote_text,
     quote_identifier,
     schema::{ConstraintKind, ObjectKind, SchemaObject, TableDefinition},
     token::{TokenKind, tokens},
@@ -253,6 +254,42 @@ fn repeated_searches(
     scans
 }
 
+/// A query for the terms, such as `(a=? AND b=?)`, by which a plan finds one row of a table.
+pub(super) fn unique_lookups_query(table: &str) -> String {
+    format!(
+        "SELECT '(rowid=?)' UNION ALL \
+         SELECT '(' || group_concat(ifnull(part.name, '<expr>') || '=?', ' AND ') || ')' \
+         FROM pragma_index_list({}) AS list, pragma_index_info(list.name) AS part \
+         WHERE list.\"unique\" AND NOT list.partial GROUP BY list.name",
+        quote_text(table)
+    )
+}
+
+/// Whether a statement's plan only scans one subquery, and finds a row of the target for each of
+/// its rows. `lookups` is the result of [`unique_lookups_query`].
+pub(super) fn is_driven_by_subquery(
+    statement: &BatchStatement,
+    plan: Rows,
+    lookups: &Rows,
+) -> bool {
+    let mut steps = plan_steps(plan);
+    steps.retain(|step| step.parent == 0);
+    let steps_of = |kinds: [&str; 2]| {
+        let details = steps.iter().map(|step| step.detail.as_str());
+        Vec::from_iter(details.filter(|detail| kinds.iter().any(|kind| detail.starts_with(kind))))
+    };
+    let [_] = steps_of(["MATERIALIZE ", "CO-ROUTINE "])[..] else { return false };
+    let [_, inner_loop] = steps_of(["SCAN ", "SEARCH "])[..] else { return false };
+    let Some(search) = inner_loop.strip_prefix("SEARCH ") else { return false };
+
+    let target = statement.alias.as_ref().unwrap_or(&statement.table);
+    let is_unique = lookups.iter().flatten().any(|lookup| match lookup {
+        Cell::Text(terms) => search.ends_with(terms.as_str()),
+        _ => false,
+    });
+    is_unique && leading_name(search).eq_ignore_ascii_case(target)
+}
+
 /// Whether the closest subquery around a step is computed whole, and not for each row.
 fn runs_once(steps: &[PlanStep], step: &PlanStep) -> bool {
     match steps.iter().find(|other| other.id == step.parent && other.id < step.id) {
@@ -316,7 +353,7 @@ fn reading_words(queries: &Queries) -> Vec<Word> {
     let mut found = words(statement.assignments.as_deref().unwrap_or_default());
     found.retain(|word| word.depth > 0);
     found.extend(words(&statement.with));
-    found.extend(words(&queries.matches()));
+    found.extend(words(&queries.matches_for_each_row()));
     let mut views: Vec<&SchemaObject> =
         queries.objects.iter().filter(|object| object.kind == ObjectKind::View).collect();
     while let Some(position) = views
