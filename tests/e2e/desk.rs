@@ -1,9 +1,20 @@
 //! An operator's working and home directory, in which command lines run as the tools print them.
 
-use std::{env, os::unix::fs::symlink, path::PathBuf, process::Command};
+use std::{
+    env,
+    os::unix::fs::symlink,
+    path::PathBuf,
+    process::{Command, Stdio},
+    sync::mpsc,
+    thread,
+    time::Duration,
+};
 
 use rq_tests::{Node, binaries};
 use tempfile::TempDir;
+
+/// How long a command may run. Only a hang takes that long.
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// A temporary directory, with the three programs in `PATH`.
 pub(crate) struct Desk {
@@ -45,15 +56,24 @@ impl Desk {
 
     /// Runs a shell command, and returns its exit code and both output streams.
     pub(crate) fn run(&self, line: &str) -> (i32, String) {
-        let output = Command::new("sh")
+        let shell = Command::new("sh")
             .args(["-ec", &format!("exec 2>&1; {line}")])
             .current_dir(&self.directory)
             .env_clear()
             .env("PATH", format!("{}:{}", self.name("bin"), env::var("PATH").unwrap()))
             .envs(["HOME", "TMPDIR"].map(|name| (name, self.directory.path())))
             .env("RQ_HOST", &self.hosts)
-            .output()
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .spawn()
             .unwrap();
+
+        // A command that hangs keeps the pipe open even if its shell is killed.
+        let (sender, receiver) = mpsc::channel();
+        thread::spawn(move || sender.send(shell.wait_with_output().unwrap()));
+        let Ok(output) = receiver.recv_timeout(COMMAND_TIMEOUT) else {
+            panic!("still running after {COMMAND_TIMEOUT:?}: {line}");
+        };
         (
             output.status.code().unwrap(),
             String::from_utf8_lossy(&output.stdout).trim_end().to_owned(),

@@ -734,7 +734,8 @@ fn http_responds_throughout_startup_and_shutdown() {
             ready = hammer(node.http_addr());
         }
         early.signal(Signal::TERM);
-        while early.try_wait().is_none() {
+        let signaled = Instant::now();
+        while early.try_wait().is_none() && signaled.elapsed() < TIMEOUT {
             hammer(node.http_addr());
         }
         assert_eq!(early.wait(TIMEOUT).code(), Some(0), "{}", early.stderr().join("\n"));
