@@ -20,9 +20,9 @@ use tokio::time::{sleep, sleep_until};
 use super::{
     key::Key,
     leaves,
-    plan::{self, Plan, QUERY_TIMEOUT, SCHEMA_VERSION, within},
+    plan::{self, Plan, SCHEMA_VERSION, within},
     position::{KeyRange, Position},
-    queries::Queries,
+    queries::{QUERY_TIMEOUT, Queries},
 };
 use crate::commands::paced::{
     connection::{Connection, RequestError, integer},

@@ -1,7 +1,5 @@
 //! Checks a statement against the cluster's schema, and finds the range of keys that it changes.
 
-use std::time::Duration;
-
 use rq_api::results::Cell;
 use rq_sql::{
     batch::{self, BatchStatement, Equivalence, ROWID_NAMES},
@@ -16,7 +14,7 @@ use rq_terminal::failure::{Exit, Failure};
 use super::{
     key::Key,
     position::{KeyRange, Position},
-    queries::{Queries, TableKey},
+    queries::{QUERY_TIMEOUT, Queries, TableKey},
     row_ids, scans,
 };
 use crate::{
@@ -27,10 +25,6 @@ use crate::{
         restore::objects::definitions,
     },
 };
-
-/// The timeout of each query. The plan does without a count that takes longer, and the search
-/// examines fewer rows at a time.
-pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) const SCHEMA_VERSION: &str = "PRAGMA schema_version";
 

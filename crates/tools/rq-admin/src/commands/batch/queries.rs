@@ -1,5 +1,7 @@
 //! Builds the SQL of a job: the searches for keys, and the write of one batch.
 
+use std::time::Duration;
+
 use rq_client::{Statement, Value};
 use rq_sql::{
     batch::{BatchStatement, marker},
@@ -8,6 +10,10 @@ use rq_sql::{
 };
 
 use super::key::{self, Key};
+
+/// The timeout of each query. The plan does without a count that takes longer, and the search
+/// examines fewer rows at a time.
+pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A statement that was checked against one version of the schema, and the key of its table.
 #[derive(Clone, Debug)]

@@ -15,7 +15,7 @@ use rq_sql::{
     token::{TokenKind, tokens},
 };
 
-use super::{plan::QUERY_TIMEOUT, queries::Queries};
+use super::queries::{QUERY_TIMEOUT, Queries};
 use crate::commands::paced::connection::{Connection, RequestError, Rows, integer};
 
 /// A scan of fewer rows costs little beside the batch itself.

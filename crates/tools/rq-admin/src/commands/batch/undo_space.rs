@@ -5,7 +5,7 @@ use rq_api::{results::Cell, status::friendly_bytes};
 use rq_history::status::HistoryStatus;
 use rq_sql::{literal::quote_text, quote_identifier};
 
-use super::plan::{Plan, QUERY_TIMEOUT};
+use super::{plan::Plan, queries::QUERY_TIMEOUT};
 use crate::commands::paced::connection::{Connection, RequestError, integer};
 
 /// The size of the rows is estimated from this many of them.
