@@ -12,7 +12,11 @@ use rq_blob::codec::Digest;
 use super::{config::ExistingHost, credentials::SECRET, kubernetes};
 use crate::setup::{files, host::NewHost};
 
-/// How many digits of the secret's SHA-256 identify a cluster.
+/// Either file identifies a cluster, so that the other one can be rotated. `check-host.sh` compares
+/// the same files.
+const IDENTIFYING_SECRETS: [&str; 2] = [SECRET, "node.password"];
+
+/// How many digits of a secret's SHA-256 identify a cluster.
 const FINGERPRINT_DIGITS: usize = 8;
 
 /// One indented line for each remote host that has some of these files, each after a line break.
@@ -47,13 +51,25 @@ fn command(directory: &Path, paths: &[&Path]) -> Option<String> {
 }
 
 /// The start of a shell command, which removes the copied files `names` and exits unless the
-/// service on the host has this cluster's secret.
+/// service on the host has one of this cluster's secrets.
 fn ownership_check(host: &ExistingHost, names: &str) -> Option<String> {
-    let digest = Digest::of(File::open(host.directory.join(SECRET)).ok()?).ok()?;
-    let fingerprint = &digest.sha256[..FINGERPRINT_DIGITS];
-    let secret = format!("{}/{SECRET}", host.service().config_directory());
+    let config = host.service().config_directory();
+    let mut secrets = Vec::new();
+    let mut fingerprints = Vec::new();
+    for name in IDENTIFYING_SECRETS {
+        let Ok(file) = File::open(host.directory.join(name)) else { continue };
+        let digest = Digest::of(file).ok()?;
+        secrets.push(format!("{config}/{name}"));
+        fingerprints.push(format!("-e ^{}", &digest.sha256[..FINGERPRINT_DIGITS]));
+    }
+    if secrets.is_empty() {
+        return None;
+    }
     Some(format!(
-        "sudo sha256sum {secret} | grep -q ^{fingerprint} || \
-         {{ rm {names}; echo \"not installed: {secret} belongs to another cluster, or its copy on your workstation is outdated\" >&2; exit 1; }}; "
+        "sudo sha256sum {} | grep -q {} || \
+         {{ rm {names}; echo \"not installed: {config} belongs to another cluster. If you have only \
+         rotated {SECRET}, update its copies on your workstation\" >&2; exit 1; }}; ",
+        secrets.join(" "),
+        fingerprints.join(" ")
     ))
 }
