@@ -523,7 +523,9 @@ fn service_join_steps(service: &Service<'_>, directory: &Path, own: &ListedMembe
     // The directory itself stays, because it may be a mount point or have a project quota.
     [
         format!(
-            "4. On each other machine, check that the key join lists {}. Then move the old data aside, and start the node:",
+            "4. On each other machine, check that the key join lists {}. If {data} is a volume, \
+             also check that its files fit on the parent file system. Then move the old data aside, \
+             and start the node:",
             own.raft_addr
         ),
         format!(

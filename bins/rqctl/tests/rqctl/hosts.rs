@@ -130,3 +130,50 @@ fn a_host_refuses_taken_ports_and_the_copy_of_an_earlier_attempt() {
     host.refuses(&second, &wiki, "already has the address :4011");
     host.accepts(&second, &Host::command(&second, "init db1 --name chat --instance"));
 }
+
+#[test]
+fn a_rotated_secret_does_not_disown_the_host() {
+    let workstation = home();
+    let install = Host::command(&workstation, "init db1");
+    let renewal = Host::command(&workstation, "tls renew --dir prod");
+    for secret in ["cluster.secret", "node.password"] {
+        let host = Host::new();
+        host.accepts(&workstation, &install);
+        host.write(&format!("etc/rq/{secret}"), "rotated only on the host\n");
+        host.accepts(&workstation, &renewal);
+    }
+
+    // The new password of the nodes is not on the host yet.
+    let host = Host::new();
+    host.accepts(&workstation, &install);
+    let change = Host::command(&workstation, "user passwd node --generate --file prod/users.json");
+    host.write("etc/rq/cluster.secret", "rotated only on the host\n");
+    host.refuses(&workstation, &change, "update its copies");
+    fs::write(workstation.path().join("prod/db1/cluster.secret"), "rotated only on the host\n")
+        .unwrap();
+    let change = Host::command(&workstation, "user passwd node --generate --file prod/users.json");
+    host.accepts(&workstation, &change);
+}
+
+#[test]
+fn runbooks_move_data_aside_again_and_keep_the_earlier_files() {
+    let workstation = home();
+    for runbook in ["lost-node", "lost-quorum", "two-clusters", "damaged-file"] {
+        let page = succeed(&workstation, &format!("runbook {runbook}")).stdout;
+        let line = page.lines().find(|line| line.contains("-exec mv")).unwrap();
+        let script = line.split('\'').nth(1).unwrap();
+
+        let host = Host::new();
+        for incident in ["first", "second"] {
+            host.write("var/lib/rq/db.sqlite", incident);
+            host.accepts(&workstation, &format!("ssh -t db1 '{script}'"));
+            assert!(contents(&host.0.path().join("var/lib/rq")).is_empty(), "{runbook}");
+        }
+        let directories = fs::read_dir(host.0.path().join("var/lib")).unwrap().flatten();
+        let mut kept: Vec<_> = directories
+            .filter_map(|directory| fs::read_to_string(directory.path().join("db.sqlite")).ok())
+            .collect();
+        kept.sort();
+        assert_eq!(kept, ["first", "second"], "{runbook}");
+    }
+}
