@@ -210,10 +210,13 @@ impl BrokenLinkMessage {
         if self.carries_requests { Traffic::Requests } else { Traffic::Entries }
     }
 
+    pub(crate) fn cause(&self) -> Cause {
+        Cause::from_number(self.cause)
+    }
+
     /// Decodes the link, given the node ID of the member that is called.
     pub(crate) fn named(&self, to: String) -> BrokenLink {
-        let cause = Cause::from_number(self.cause);
-        BrokenLink { to, traffic: self.traffic(), cause, error: None }
+        BrokenLink { to, traffic: self.traffic(), cause: self.cause(), error: None }
     }
 }
 

@@ -56,12 +56,7 @@ impl Links {
             if target.traffic != Traffic::Entries || !voters.contains(&target.raft_id) {
                 continue;
             }
-            // On a broken link, a probe would block the connection for the small entries that pass.
-            let probe = if self.carries_entries(target.raft_id) {
-                self.probe(&target, timeout)
-            } else {
-                self.probe_on_new_connection(&target)
-            };
+            let probe = self.fresh_probe(&target, timeout);
             probes.push(async move { (target.raft_id, probe.await.is_ok()) });
         }
 

@@ -49,6 +49,8 @@ pub(crate) struct Links {
     probed: Mutex<BTreeMap<(u64, Traffic), Option<Failure>>>,
     /// The last report of each member that responds, by node ID.
     reports: Mutex<BTreeMap<String, Report>>,
+    /// The broken links that a leader has reported last. Only a leader probes the read replicas.
+    broken_for_leader: Mutex<Vec<BrokenLinkMessage>>,
     /// The term in which this leader sends no appends, and until when.
     silence: Mutex<Option<(u64, Instant)>>,
     grants: Mutex<candidacy::Grants>,
@@ -103,6 +105,7 @@ impl Links {
             metrics: OnceLock::new(),
             probed: Mutex::default(),
             reports: Mutex::default(),
+            broken_for_leader: Mutex::default(),
             silence: Mutex::default(),
             grants: Mutex::default(),
             probe_arrived: Notify::new(),
@@ -216,6 +219,9 @@ impl Links {
             reports.remove(node_id);
             return;
         };
+        if metadata.leads {
+            lock(&self.broken_for_leader).clone_from(&metadata.broken_links);
+        }
         let report = Report {
             raft_id: metadata.raft_id,
             broken_links: metadata.broken_links.clone(),

@@ -5,10 +5,12 @@
 //! 2. The probe may wait for as long as bytes arrive on the link. The peer sends some while it
 //!    receives a large entry, and responds to pings whatever its disk does. So a slow link, a
 //!    long write and a full disk break no link.
-//! 3. After [`SUSPECT_TICKS`] without bytes, or if the probe fails, each tick starts another probe
-//!    on a new connection. One response keeps the link good: on a lossy link, a single connection
-//!    often stalls. The transport replaces a connection that stays silent.
-//! 4. After [`BROKEN_TICKS`], the link is broken until a probe on a new connection succeeds.
+//! 3. If the probe fails, new connections are tried, one at a time. After [`SUSPECT_TICKS`] without
+//!    bytes, each tick tries another, because on a lossy link a single connection often stalls. One
+//!    response keeps the link good. The transport replaces a connection that stays silent.
+//! 4. After [`BROKEN_TICKS`], the link is broken until a probe succeeds.
+//!
+//! Probes must not congest a slow link, so they become rarer and smaller there ([`Pace`]).
 //!
 //! The times are counted in ticks, so that a process that was paused blames no link. Releases
 //! before 0.11.0 send no bytes while they receive an entry, so links to them are never broken.
@@ -24,13 +26,18 @@ use futures_util::{
 use rq_health::links::{Cause, Traffic};
 use rq_sync::lock;
 use rq_transport::{Call, CallError, Lane};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{Failure, Links, Target};
 use crate::base::call_kind::PROBE;
 
-/// The pause between a response and the next probe.
+/// The pause between a response and the next probe, on a fast link and on the slowest.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+const PROBE_INTERVAL_MAX: Duration = Duration::from_secs(10);
+/// On a slow link, the pause is this many times as long as a probe takes.
+const PAUSE_PER_PROBE_TIME: u32 = 8;
+/// The pause between two probes of a broken link.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// The shortest tick. An idle connection receives bytes only about once per second.
 const TICK_MIN: Duration = Duration::from_millis(250);
 /// After this many ticks without bytes, new connections are tried.
@@ -44,8 +51,8 @@ const QUEUED_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// With the header of its frame, a probe of this size fills a packet of 1,500 bytes.
 const PROBE_BYTES: usize = 1440;
-/// A probe on a new connection also fills a jumbo frame. Otherwise it would keep a link good whose
-/// large entries are dropped.
+/// After a fast connection has stalled, the probes also fill a jumbo frame. Otherwise they would keep
+/// a link good whose large entries are dropped.
 const LARGE_PROBE_BYTES: usize = 9000;
 
 /// The bytes of a probe. They are not compressible, because a tunnel may compress its packets.
@@ -63,21 +70,38 @@ static PADDED_PROBE: [u8; LARGE_PROBE_BYTES] = {
 
 type Response = BoxFuture<'static, Result<Bytes, CallError>>;
 
-/// Lists a link as probed for as long as it exists.
-struct Registration {
-    links: Arc<Links>,
-    key: (u64, Traffic),
-}
+/// How long the last probes of a link have taken.
+#[derive(Default)]
+struct Pace([Option<Duration>; 3]);
 
-impl Registration {
-    fn set(&self, failure: Option<Failure>) {
-        lock(&self.links.probed).insert(self.key, failure);
+impl Pace {
+    fn record(&mut self, probe_time: Duration) {
+        self.0.rotate_left(1);
+        self.0[2] = Some(probe_time);
+    }
+
+    /// The pause before the next probe. The fastest probe counts, so that a single stall or large
+    /// entry does not delay the detection of a fault.
+    fn interval(&self) -> Duration {
+        let probe_time = self.0.iter().min().copied().flatten().unwrap_or_default();
+        (probe_time * PAUSE_PER_PROBE_TIME).clamp(PROBE_INTERVAL, PROBE_INTERVAL_MAX)
+    }
+
+    fn is_slow(&self) -> bool {
+        self.interval() > PROBE_INTERVAL
     }
 }
 
-impl Drop for Registration {
+/// Probes one link, which is listed as probed for as long as this value exists.
+struct LinkWatch {
+    links: Arc<Links>,
+    target: Target,
+    pace: Pace,
+}
+
+impl Drop for LinkWatch {
     fn drop(&mut self) {
-        lock(&self.links.probed).remove(&self.key);
+        lock(&self.links.probed).remove(&(self.target.raft_id, self.target.traffic));
     }
 }
 
@@ -90,51 +114,52 @@ impl From<CallError> for Failure {
     }
 }
 
-impl Links {
-    /// Responds to the probe of another node. Older releases send an empty response.
-    pub(crate) fn respond_to_probe(&self) -> Bytes {
-        self.probe_arrived.notify_waiters();
-        Bytes::from_static(&[PROBE])
-    }
-
-    /// Probes a link until the future is dropped.
-    pub(crate) async fn watch(self: Arc<Self>, target: Target) {
-        let key = (target.raft_id, target.traffic);
-        let registration = Registration { links: Arc::clone(&self), key };
-        registration.set(None);
-
-        // Requests to a new leader take the same path as the entries that did not reach it.
-        let known_failure = lock(&self.probed).get(&(target.raft_id, Traffic::Entries)).cloned();
-        if let Some(failure) = known_failure.flatten() {
-            self.while_broken(&target, &registration, failure).await;
+impl LinkWatch {
+    async fn run(mut self) {
+        let expected_failure = self.links.expected_failure(&self.target);
+        self.set_failure(None);
+        if let Some(failure) = expected_failure {
+            self.while_broken(failure, PROBE_BYTES).await;
         }
 
         let mut is_older_release = false;
         loop {
-            match self.check(&target).await {
-                Ok(response) => is_older_release = response.is_empty(),
-                Err(_) if is_older_release => {}
-                Err(failure) => {
-                    let response = self.while_broken(&target, &registration, failure).await;
+            let began = Instant::now();
+            match self.check().await {
+                Ok(response) => {
+                    self.pace.record(began.elapsed());
                     is_older_release = response.is_empty();
                 }
+                Err(_) if is_older_release => {}
+                Err((failure, probe_bytes)) => {
+                    is_older_release = self.while_broken(failure, probe_bytes).await.is_empty();
+                }
             }
-            sleep(PROBE_INTERVAL).await;
+            sleep(self.pace.interval()).await;
         }
     }
 
+    fn set_failure(&self, failure: Option<Failure>) {
+        lock(&self.links.probed).insert((self.target.raft_id, self.target.traffic), failure);
+    }
+
     /// Probes a good link, and returns the response (steps 1 to 3).
-    async fn check(&self, target: &Target) -> Result<Bytes, Failure> {
-        let address = self.address(target);
-        let bytes_received = || self.network.bytes_received(&address, lane(target.traffic));
+    ///
+    /// # Errors
+    /// The link is broken for probes of the given size.
+    async fn check(&self) -> Result<Bytes, (Failure, usize)> {
+        let Self { links, target, .. } = self;
+        let address = links.address(target);
+        let bytes_received = || links.network.bytes_received(&address, lane(target.traffic));
         let mut received = bytes_received();
-        let mut probe = self.probe(target, QUEUED_TIMEOUT).fuse();
+        let mut probe = links.probe(target, QUEUED_TIMEOUT).fuse();
         let mut retries = FuturesUnordered::new();
+        let mut retry_bytes = PROBE_BYTES;
         let mut failure = None;
         let mut silent_ticks = 0;
 
         loop {
-            let mut tick = std::pin::pin!(sleep(self.tick(target)));
+            let mut tick = std::pin::pin!(sleep(links.tick(target)));
             loop {
                 tokio::select! {
                     biased;
@@ -160,56 +185,125 @@ impl Links {
 
             silent_ticks += 1;
             if silent_ticks >= BROKEN_TICKS {
-                if let Some(failure) = failure.take() {
-                    return Err(failure);
+                match failure.take() {
+                    Some(failure) => return Err((failure, retry_bytes)),
+                    None => continue,
                 }
-            } else if has_failed || silent_ticks >= SUSPECT_TICKS {
-                retries.push(self.probe_on_new_connection(target));
+            }
+            if silent_ticks == SUSPECT_TICKS && !has_failed && !self.pace.is_slow() {
+                retry_bytes = LARGE_PROBE_BYTES;
+            }
+            if silent_ticks >= SUSPECT_TICKS || (has_failed && retries.is_empty()) {
+                retries.push(links.probe_on_new_connection(target, retry_bytes));
             }
         }
     }
 
     /// Reports a link as broken until a probe succeeds, and returns its response (step 4).
-    async fn while_broken(
-        &self,
-        target: &Target,
-        registration: &Registration,
-        failure: Failure,
-    ) -> Bytes {
+    async fn while_broken(&self, mut failure: Failure, probe_bytes: usize) -> Bytes {
+        let Self { links, target, .. } = self;
         let Target { name, traffic, .. } = target;
-        let Failure { cause, error } = &failure;
         tracing::warn!(
             component = "mux",
-            "the link for {traffic} to node {name} is broken: {cause} ({error})"
+            "the link for {traffic} to node {name} is broken: {} ({})",
+            failure.cause,
+            failure.error
         );
-        registration.set(Some(failure));
-        self.changed.notify_one();
+        links.changed.notify_one();
 
-        // One connection at a time, because the peer keeps each stalled one for a while.
         let response = loop {
-            let probe_arrived = self.probe_arrived.notified();
-            match self.probe_on_new_connection(target).await {
+            self.set_failure(Some(failure.clone()));
+            let result = if failure.cause == Cause::NoResponse {
+                // On the lane, the probe would block the connection for the small entries that pass.
+                links.probe_on_new_connection(target, probe_bytes).await
+            } else {
+                self.reconnect().await
+            };
+            match result {
                 Ok(response) => break response,
-                Err(error) => registration.set(Some(error.into())),
+                Err(error) => failure = error.into(),
             }
-            // A restarted member probes its links at once, and so ends this pause.
-            drop(tokio::time::timeout(TICK_MIN, probe_arrived).await);
+            let is_congesting = failure.cause == Cause::NoResponse && self.pace.is_slow();
+            sleep(if is_congesting { self.pace.interval() } else { RETRY_PAUSE }).await;
         };
 
         tracing::info!(component = "mux", "the link for {traffic} to node {name} works again");
-        registration.set(None);
-        self.changed.notify_one();
+        self.set_failure(None);
+        links.changed.notify_one();
         response
     }
 
+    /// Probes a link on which no connection could be opened. The lane needs a connection anyway, so
+    /// this adds no handshake on a slow link.
+    async fn reconnect(&self) -> Result<Bytes, CallError> {
+        let Self { links, target, .. } = self;
+        // A restarted member sends its own probes at once, while the lane still pauses between dials.
+        let after_restart = async {
+            links.probe_arrived.notified().await;
+            links.probe_on_new_connection(target, PROBE_BYTES).await
+        };
+        let result = tokio::select! {
+            biased;
+            result = links.probe(target, links.tick(target) * BROKEN_TICKS) => result,
+            Ok(response) = after_restart, if !self.pace.is_slow() => Ok(response),
+        };
+
+        // The lane may still have had a dead connection, which says nothing about the cause.
+        match result {
+            Err(CallError::NoResponse(_)) => {
+                links.probe_on_new_connection(target, PROBE_BYTES).await
+            }
+            result => result,
+        }
+    }
+}
+
+impl Links {
+    /// Responds to the probe of another node. Older releases send an empty response.
+    pub(crate) fn respond_to_probe(&self) -> Bytes {
+        self.probe_arrived.notify_waiters();
+        Bytes::from_static(&[PROBE])
+    }
+
+    /// Probes a link until the future is dropped.
+    pub(crate) async fn watch(self: Arc<Self>, target: Target) {
+        LinkWatch { links: self, target, pace: Pace::default() }.run().await;
+    }
+
+    /// Why a link that is needed only since an election starts as broken, until its first probe.
+    fn expected_failure(&self, target: &Target) -> Option<Failure> {
+        match target.traffic {
+            // Requests to the new leader take the same path as the entries that did not reach it.
+            Traffic::Requests => {
+                lock(&self.probed).get(&(target.raft_id, Traffic::Entries))?.clone()
+            }
+            Traffic::Entries => {
+                self.leading_term()?;
+                let links = lock(&self.broken_for_leader);
+                let cause = links.iter().find(|link| link.to == target.raft_id)?.cause();
+                Some(Failure { cause, error: "reported by the previous leader".to_owned() })
+            }
+        }
+    }
+
     /// Sends a probe on the link's lane.
-    pub(super) fn probe(&self, target: &Target, timeout: Duration) -> Response {
+    fn probe(&self, target: &Target, timeout: Duration) -> Response {
         self.network.call(self.probe_call(target, PROBE_BYTES, timeout))
     }
 
-    pub(super) fn probe_on_new_connection(&self, target: &Target) -> Response {
+    /// Sends a probe that shows whether a link works now, whatever is known about it.
+    pub(super) fn fresh_probe(&self, target: &Target, timeout: Duration) -> Response {
+        match self.broken_link(target.raft_id, target.traffic) {
+            Some(link) if link.cause == Cause::NoResponse => {
+                self.probe_on_new_connection(target, LARGE_PROBE_BYTES)
+            }
+            _ => self.probe(target, timeout),
+        }
+    }
+
+    fn probe_on_new_connection(&self, target: &Target, bytes: usize) -> Response {
         let timeout = self.tick(target) * RESPONSE_TICKS;
-        self.network.call_on_new_connection(self.probe_call(target, LARGE_PROBE_BYTES, timeout))
+        self.network.call_on_new_connection(self.probe_call(target, bytes, timeout))
     }
 
     fn probe_call(&self, target: &Target, bytes: usize, timeout: Duration) -> Call {
@@ -239,5 +333,20 @@ fn lane(traffic: Traffic) -> Lane {
     match traffic {
         Traffic::Entries => Lane::Append,
         Traffic::Requests => Lane::Service,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn probes_become_rare_only_while_all_recent_ones_are_slow() {
+        let mut pace = Pace::default();
+        let intervals = [400, 400, 400, 5000, 5000, 5000, 2].map(|milliseconds| {
+            pace.record(Duration::from_millis(milliseconds));
+            pace.interval().as_millis()
+        });
+        assert_eq!(intervals, [1000, 1000, 3200, 3200, 3200, 10_000, 1000]);
     }
 }
