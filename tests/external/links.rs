@@ -35,6 +35,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(blocked_writes_are_reported_and_resume_after_the_repair, need_network),
         suite!(the_runbook_replaces_a_node_behind_a_broken_link, need_network),
         suite!(a_read_replica_behind_a_broken_link_is_unready, need_network),
+        suite!(a_follower_without_heartbeats_reports_the_leader, need_network),
         suite!(packet_loss_breaks_no_link, need_network),
         suite!(a_large_entry_breaks_no_slow_link, need_network),
         suite!(members_of_the_last_release_raise_no_alarm, need_release),
@@ -225,6 +226,24 @@ fn a_read_replica_behind_a_broken_link_is_unready() {
         &["Available, with", "1 more may fail", "Node n4 receives no writes"],
     );
     (0..3).for_each(|voter| wait_for_write(&cluster, voter));
+}
+
+/// The follower knows no leader, but its own connections to the leader work.
+fn a_follower_without_heartbeats_reports_the_leader() {
+    let cluster = start(three_voters(0));
+    let leader = cluster.wait_leader();
+    let [follower, _] = followers_of(leader);
+    let firewall = Link { blocks_internode_port: true, ..Link::default() };
+    cluster.network().unwrap().set(leader, follower, firewall);
+    wait_until_unready(&cluster, follower, "leader does not exist");
+
+    let leads = format!("node {} is the leader", Cluster::id(leader));
+    wait_for_status(&cluster, follower, &[&leads, &broken_link(leader, follower)]);
+    let (_, findings) = rqctl(&cluster, follower, "doctor");
+    assert!(findings.contains("3 voters tolerate 0 failures"), "{findings}");
+    let (code, output) =
+        rqctl(&cluster, follower, &format!("node drain {}", Cluster::id(follower)));
+    assert_eq!(code, 0, "{output}");
 }
 
 fn packet_loss_breaks_no_link() {

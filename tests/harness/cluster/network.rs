@@ -61,6 +61,8 @@ pub struct Link {
     pub bytes_per_second: u64,
     /// Larger packets are dropped without an ICMP message; 0 for no limit.
     pub packet_bytes_max: usize,
+    /// Whether packets to the internode port are dropped. Connections in the other direction work.
+    pub blocks_internode_port: bool,
     /// Whether packets to the internode port pass only on connections of the lane `Control` that
     /// are already open. This needs nodes without TLS.
     pub passes_only_open_control: bool,
@@ -75,6 +77,7 @@ impl Link {
         jitter: Duration::ZERO,
         bytes_per_second: 0,
         packet_bytes_max: 0,
+        blocks_internode_port: false,
         passes_only_open_control: false,
     };
 }
@@ -253,19 +256,20 @@ impl State {
         }
     }
 
-    /// Whether a packet belongs to a known connection of the lane `Control`, or is not sent to the
-    /// internode port at all. The handshake of a connection makes it known.
-    fn is_open_control(&mut self, from: usize, packet: &[u8]) -> bool {
+    /// Whether the firewall of a link drops a packet. Also learns the connections of the lane
+    /// `Control` from their handshakes.
+    fn is_filtered(&mut self, from: usize, link: Link, packet: &[u8]) -> bool {
         let segment = &packet[usize::from(packet[0] & 0xf) * 4..];
         let port = |offset: usize| u16::from_be_bytes([segment[offset], segment[offset + 1]]);
         if packet[9] != TCP || port(2) != INTERNODE_PORT {
-            return true;
+            return false;
         }
         let payload = &segment[usize::from(segment[12] >> 4) * 4..];
         if payload.starts_with(HANDSHAKE_MAGIC) && payload.get(12) == Some(&CONTROL_LANE) {
             self.control_connections.insert((from, port(0)));
         }
-        self.control_connections.contains(&(from, port(0)))
+        let is_control = self.control_connections.contains(&(from, port(0)));
+        link.blocks_internode_port || (link.passes_only_open_control && !is_control)
     }
 
     /// When a packet arrives: `Some(None)` for at once, `None` for never.
@@ -274,7 +278,7 @@ impl State {
         let link = self.links[from][to];
         let bytes = packet.len();
         let is_too_large = link.packet_bytes_max > 0 && bytes > link.packet_bytes_max;
-        let is_filtered = !self.is_open_control(from, packet) && link.passes_only_open_control;
+        let is_filtered = self.is_filtered(from, link, packet);
         if link == Link::default() {
             return Some(None);
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rq_api::nodes::Contact;
 use rq_client::{Client, Host};
+use rq_health::links::Links;
 pub use rq_health::{Cluster, Member, MemberStatus, Votes, applications};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -102,6 +103,17 @@ async fn with_states(mut cluster: Cluster, client: &Client) -> Cluster {
     for (member, found) in cluster.members.iter_mut().zip(found) {
         if let Some(found) = found {
             *member = found;
+        }
+    }
+
+    // A node that gets no heartbeats knows no leader, although it may reach one.
+    if cluster.leader().is_none() && !Links::of(&cluster).are_all_good() {
+        for member in &mut cluster.members {
+            if let Ok(state) = &member.state
+                && let Contact::Reached { is_leader, .. } = &mut member.node.contact
+            {
+                *is_leader = state.document["store"]["raft"]["state"] == "Leader";
+            }
         }
     }
     cluster

@@ -152,6 +152,12 @@ fn voters(cluster: &Cluster) -> Problem {
             Problem::new("a single voter cannot tolerate a failure", advice)
                 .rated(Check::Voters, Severity::Warning)
         }
+        3.. if !rq_health::links::Links::of(cluster).are_all_good() => {
+            let tolerated = counted(cluster.tolerated_failures(), "failure");
+            let what = format!("with their broken links, {count} voters tolerate {tolerated}");
+            Problem::new(what, "correct the problems that rqctl status reports")
+                .rated(Check::Voters, Severity::Note)
+        }
         // `status` reports two voters.
         4.. if count.is_multiple_of(2) => {
             let what = format!("{count} voters tolerate {tolerated}, no more than {}", count - 1);
