@@ -4,8 +4,9 @@
 //! learns about those of the members that it reaches. So the links of a member are known even if its
 //! status is unavailable.
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
+use rq_api::duration::GoDuration;
 use rq_text::peer::{PeerErrorKind, PeerFailure};
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,9 @@ use crate::{Check, Cluster, Member, Problem, Severity};
 
 /// The key of [`Links`] in the `mux` of `/status`.
 pub const STATUS_KEY: &str = "broken_links";
+
+/// How long the other members may take to connect to a member that has started.
+const RECONNECT_TIME: Duration = Duration::from_secs(3);
 
 /// The broken links of each member that has reported recently, by its node ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,7 +142,7 @@ impl BrokenLink {
 impl Links {
     /// Merges the reports of all members. A member's own report is newer than those of the others.
     pub fn of(cluster: &Cluster) -> Self {
-        let mut merged = BTreeMap::new();
+        let mut merged = BTreeMap::<String, Vec<BrokenLink>>::new();
         for member in &cluster.members {
             let Ok(state) = &member.state else { continue };
             let Ok(report) = Self::deserialize(&state.document["mux"][STATUS_KEY]) else {
@@ -148,6 +152,13 @@ impl Links {
                 if from == member.node.id || !merged.contains_key(&from) {
                     merged.insert(from, links);
                 }
+            }
+        }
+
+        // The links to a member that has just started were broken because it was down.
+        for member in cluster.members.iter().filter(|member| has_just_started(member)) {
+            for links in merged.values_mut() {
+                links.retain(|link| link.to != member.node.id);
             }
         }
         Self(merged)
@@ -216,6 +227,11 @@ impl Links {
         let without_caller = self.largest_group(&without(members, from));
         without_caller.max(self.largest_group(&without(members, &link.to)))
     }
+}
+
+fn has_just_started(member: &Member) -> bool {
+    let Ok(state) = &member.state else { return false };
+    state.uptime.parse::<GoDuration>().is_ok_and(|uptime| uptime < GoDuration::from(RECONNECT_TIME))
 }
 
 fn without<'a>(members: &[&'a str], absent: &str) -> Vec<&'a str> {

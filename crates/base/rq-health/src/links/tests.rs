@@ -1,7 +1,5 @@
 //! Tests of the verdict on clusters with broken links.
 
-use std::time::Duration;
-
 use rq_api::nodes::{Contact, Node};
 use serde_json::json;
 
@@ -90,4 +88,13 @@ fn an_unready_voter_is_a_problem_before_its_link_is_known_to_be_broken() {
     let mut cluster = cluster(3, "");
     cluster.members[1].state.as_mut().unwrap().is_ready = false;
     assert_eq!(crate::problems(&cluster)[0].what, "node 2 is not ready");
+}
+
+#[test]
+fn the_links_to_a_member_that_has_just_restarted_raise_no_alarm() {
+    let mut cluster = cluster(3, "23");
+    for (uptime, state) in [("250.5ms", "All is well"), ("4.1s", "Available, with problems")] {
+        cluster.members[2].state.as_mut().unwrap().uptime = uptime.to_owned();
+        assert_eq!(Verdict::of(&cluster, Vec::new()).state, state);
+    }
 }

@@ -34,7 +34,7 @@ use crate::{
     },
     control::{ControlLayer, cancelling::interrupt, cluster::membership::JoinPermission},
     replication::{
-        raft::{Peer, handler::RaftHandler, links::Links},
+        raft::{Peer, handler::RaftHandler},
         rpc::{
             client::identity_probe,
             long_entry::EntryQuery,
@@ -64,13 +64,11 @@ pub(crate) struct Service {
     inner: Weak<Inner>,
     raft: Arc<RaftHandler>,
     receiver: Receiver,
-    links: Arc<Links>,
 }
 
 impl Service {
     pub(crate) fn new(inner: &Arc<Inner>, raft: RaftHandler, receiver: Receiver) -> Self {
-        let links = Arc::clone(&inner.replication.consensus.links);
-        Self { inner: Arc::downgrade(inner), raft: Arc::new(raft), receiver, links }
+        Self { inner: Arc::downgrade(inner), raft: Arc::new(raft), receiver }
     }
 }
 
@@ -97,7 +95,8 @@ impl Handler for Service {
                 let raft = Arc::clone(&self.raft);
                 Box::pin(async move { raft.handle(request).await })
             }
-            PROBE => Box::pin(std::future::ready(self.links.respond_to_probe())),
+            // Releases before 0.11.0 send an empty response, as to any unknown kind.
+            PROBE => Box::pin(std::future::ready(Bytes::from_static(&[PROBE]))),
             SERVICE => {
                 let inner = self.inner.upgrade();
                 Box::pin(async move {

@@ -97,6 +97,7 @@ impl Node {
         tokio::spawn(address::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(quorum_watch::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(failover::watch(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(link_watch::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(early_election::watch(Arc::downgrade(&inner.control.membership)));
         inner.serving.hosting.spawn_tasks();
         tokio::spawn(latency::watch(Arc::downgrade(&inner.control.membership)));
@@ -113,8 +114,6 @@ impl Node {
             tokio::spawn(damage::watch(Arc::downgrade(&inner.state), signs_at_start));
         }
         environment.network.listen(Some(Arc::new(Service::new(&inner, raft_handler, receiver))));
-        // The members respond to the first probes with their own, so the node must already listen.
-        tokio::spawn(link_watch::watch(Arc::downgrade(&inner.control.membership)));
         Ok(Self { inner })
     }
 

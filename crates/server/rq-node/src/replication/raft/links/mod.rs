@@ -54,8 +54,6 @@ pub(crate) struct Links {
     /// The term in which this leader sends no appends, and until when.
     silence: Mutex<Option<(u64, Instant)>>,
     grants: Mutex<candidacy::Grants>,
-    /// Notified when a probe of another node arrives, which may mean that a link works again.
-    probe_arrived: Notify,
     /// Notified when a link breaks or works again.
     pub(crate) changed: Notify,
 }
@@ -108,7 +106,6 @@ impl Links {
             broken_for_leader: Mutex::default(),
             silence: Mutex::default(),
             grants: Mutex::default(),
-            probe_arrived: Notify::new(),
             changed: Notify::new(),
         }
     }

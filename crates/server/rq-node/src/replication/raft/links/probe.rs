@@ -5,8 +5,8 @@
 //! 2. The probe may wait for as long as bytes arrive on the link. The peer sends some while it
 //!    receives a large entry, and responds to pings whatever its disk does. So a slow link, a
 //!    long write and a full disk break no link.
-//! 3. If the probe fails, new connections are tried, one at a time. After [`SUSPECT_TICKS`] without
-//!    bytes, each tick tries another, because on a lossy link a single connection often stalls. One
+//! 3. A probe that fails is repeated. If it waits for [`SUSPECT_TICKS`] without bytes, each tick
+//!    starts another on a new connection, because on a lossy link a single one often stalls. One
 //!    response keeps the link good. The transport replaces a connection that stays silent.
 //! 4. After [`BROKEN_TICKS`], the link is broken until a probe succeeds.
 //!
@@ -122,6 +122,13 @@ impl LinkWatch {
             self.while_broken(failure, PROBE_BYTES).await;
         }
 
+        // A follower needs these links only for an election. Opening them one after the other leaves
+        // a slow link to the connections that the node needs in order to become ready.
+        if self.target.traffic == Traffic::Entries && self.links.leading_term().is_none() {
+            let position = lock(&self.links.probed).len();
+            sleep(PROBE_INTERVAL * u32::try_from(position).unwrap_or(u32::MAX)).await;
+        }
+
         let mut is_older_release = false;
         loop {
             let began = Instant::now();
@@ -190,10 +197,14 @@ impl LinkWatch {
                     None => continue,
                 }
             }
-            if silent_ticks == SUSPECT_TICKS && !has_failed && !self.pace.is_slow() {
-                retry_bytes = LARGE_PROBE_BYTES;
-            }
-            if silent_ticks >= SUSPECT_TICKS || (has_failed && retries.is_empty()) {
+            if has_failed {
+                if retries.is_empty() {
+                    retries.push(self.reconnect().boxed());
+                }
+            } else if silent_ticks >= SUSPECT_TICKS {
+                if !self.pace.is_slow() {
+                    retry_bytes = LARGE_PROBE_BYTES;
+                }
                 retries.push(links.probe_on_new_connection(target, retry_bytes));
             }
         }
@@ -237,19 +248,8 @@ impl LinkWatch {
     /// this adds no handshake on a slow link.
     async fn reconnect(&self) -> Result<Bytes, CallError> {
         let Self { links, target, .. } = self;
-        // A restarted member sends its own probes at once, while the lane still pauses between dials.
-        let after_restart = async {
-            links.probe_arrived.notified().await;
-            links.probe_on_new_connection(target, PROBE_BYTES).await
-        };
-        let result = tokio::select! {
-            biased;
-            result = links.probe(target, links.tick(target) * BROKEN_TICKS) => result,
-            Ok(response) = after_restart, if !self.pace.is_slow() => Ok(response),
-        };
-
-        // The lane may still have had a dead connection, which says nothing about the cause.
-        match result {
+        match links.probe(target, links.tick(target) * SUSPECT_TICKS).await {
+            // The lane may have had a dead connection, or a large entry ahead of the probe.
             Err(CallError::NoResponse(_)) => {
                 links.probe_on_new_connection(target, PROBE_BYTES).await
             }
@@ -259,12 +259,6 @@ impl LinkWatch {
 }
 
 impl Links {
-    /// Responds to the probe of another node. Older releases send an empty response.
-    pub(crate) fn respond_to_probe(&self) -> Bytes {
-        self.probe_arrived.notify_waiters();
-        Bytes::from_static(&[PROBE])
-    }
-
     /// Probes a link until the future is dropped.
     pub(crate) async fn watch(self: Arc<Self>, target: Target) {
         LinkWatch { links: self, target, pace: Pace::default() }.run().await;

@@ -252,8 +252,9 @@ impl Story {
 
     /// Applies a topology, and checks the cluster. Returns whether the topology allows writes.
     async fn check_topology(&self, topology: &Topology, is_idle: bool) -> bool {
+        // A new follower begins to probe one more link each second.
         self.lead(0).await;
-        seconds(2).await;
+        seconds(topology.0.len() as u64).await;
         let fault = Instant::now();
         self.set_topology(topology);
 
@@ -389,6 +390,7 @@ fn leadership_is_not_transferred_over_a_broken_link() {
     }
     of_three_with(prefer_b, &async |story| {
         story.lead(0).await;
+        seconds(2).await;
         story.set_topology(&Topology::fine(3).with(&[(1, 0), (1, 2)], RefusesConnections));
         let term = story.highest_term();
         seconds(20).await;
@@ -436,7 +438,7 @@ fn a_paused_or_restarted_voter_causes_no_election_and_is_ready_at_once() {
         seconds(10).await;
         assert!(!story.life(0).node.broken_links().are_all_good());
         story.start_only(1).await;
-        sleep(Duration::from_millis(50)).await;
+        sleep(Duration::from_millis(200)).await;
         let leader_links = story.life(0).node.link_states();
         assert!(leader_links.iter().all(|(_, _, is_broken)| !is_broken), "{leader_links:?}");
         assert_eq!(story.highest_term(), term);
