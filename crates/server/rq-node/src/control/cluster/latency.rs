@@ -111,7 +111,7 @@ impl Prober {
         let response = self.client.metadata(address, timeout).await;
         let round_trip = sent_at.elapsed();
         let report = response.as_ref().ok().filter(|metadata| metadata.name == node_id);
-        self.links.record_report(node_id, report);
+        self.links.record_report(node_id, report.map(Metadata::link_report));
 
         let metadata = response?;
         if metadata.name == node_id {

@@ -11,8 +11,8 @@ use rq_transport::fuzzing::Decoder;
 
 use super::{
     message::{
-        BootstrapProposal, BrokenLinkMessage, DirectLoadStep, Envelope, Joined, LoadStep, Metadata,
-        Newcomer, Results, RpcRequest, RpcResponse, SetVote, StepDown, TaggedWrite,
+        BootstrapProposal, DirectLoadStep, Envelope, Joined, LoadStep, Metadata, Newcomer, Results,
+        RpcRequest, RpcResponse, SetVote, StepDown, TaggedWrite,
     },
     statements::{EncodedRequest, RequestLimits},
 };
@@ -22,6 +22,7 @@ use crate::{
         step::{Part, ReplacementStep},
         tag::Tag,
     },
+    replication::raft::links::BrokenLinkMessage,
 };
 
 pub(crate) const DECODERS: [Decoder; 3] = [

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use rq_health::links::{BrokenLink, Cause, Traffic};
 use rq_sqlite::{Budget, SESSIONS, Settings};
 use rq_text::peer::PeerFailure;
 
@@ -15,7 +14,10 @@ use crate::{
         sqlite_version::SqliteVersion,
         voter_disks::DiskReport,
     },
-    replication::raft::Peer,
+    replication::raft::{
+        Peer,
+        links::{BrokenLinkMessage, Report},
+    },
     state_machine::{parking::ParkingReport, space::SpaceReport},
 };
 
@@ -187,39 +189,6 @@ pub(crate) struct Metadata {
     pub(crate) log_hangs: bool,
 }
 
-/// A broken link from the node that sends the [`Metadata`].
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub(crate) struct BrokenLinkMessage {
-    /// The Raft ID of the member that is called.
-    #[prost(fixed64, tag = "1")]
-    pub(crate) to: u64,
-    /// Whether the link carries forwarded requests instead of log entries.
-    #[prost(bool, tag = "2")]
-    carries_requests: bool,
-    /// The [`Cause`], as a number.
-    #[prost(uint32, tag = "3")]
-    cause: u32,
-}
-
-impl BrokenLinkMessage {
-    pub(crate) fn new(to: u64, traffic: Traffic, cause: Cause) -> Self {
-        Self { to, carries_requests: traffic == Traffic::Requests, cause: cause as u32 }
-    }
-
-    pub(crate) fn traffic(&self) -> Traffic {
-        if self.carries_requests { Traffic::Requests } else { Traffic::Entries }
-    }
-
-    pub(crate) fn cause(&self) -> Cause {
-        Cause::from_number(self.cause)
-    }
-
-    /// Decodes the link, given the node ID of the member that is called.
-    pub(crate) fn named(&self, to: String) -> BrokenLink {
-        BrokenLink { to, traffic: self.traffic(), cause: self.cause(), error: None }
-    }
-}
-
 impl Metadata {
     /// From a leader: why the member with this node ID was last refused.
     pub(crate) fn refusal(&self, node_id: &str) -> Option<PeerFailure> {
@@ -246,6 +215,17 @@ impl Metadata {
     /// The state of the node's disk.
     pub(crate) fn disk_state(&self) -> DiskState {
         DiskState::from_number(self.disk)
+    }
+
+    /// What the node reports about its links.
+    pub(crate) fn link_report(&self) -> Report {
+        Report {
+            raft_id: self.raft_id,
+            leads: self.leads,
+            broken_links: self.broken_links.clone(),
+            cannot_lead: self.disk_state() == DiskState::Stuck,
+            log_hangs: self.log_hangs,
+        }
     }
 }
 

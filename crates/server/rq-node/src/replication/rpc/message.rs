@@ -21,7 +21,7 @@ use super::{
     statements::EncodedRequest,
 };
 pub(crate) use super::{
-    introduction::{BrokenLinkMessage, Metadata, Newcomer},
+    introduction::{Metadata, Newcomer},
     results::Results,
 };
 use crate::{

@@ -6,7 +6,7 @@
 //!
 //! # Rules
 //! 1. A voter *lacks a majority* if it cannot send entries to enough voters that store them. It
-//!    then reports [`DiskState::Stuck`], so that no leader transfers leadership to it.
+//!    then reports `DiskState::Stuck`, so that no leader transfers leadership to it.
 //! 2. A leader that lacks a majority falls silent for a short time, so that the others can elect a
 //!    leader (`cluster::link_watch`). It cannot transfer leadership instead: openraft refuses a
 //!    target that lacks the last entry, and the leader may be unable to reach the only capable voter.
@@ -18,6 +18,7 @@
 
 mod candidacy;
 mod probe;
+mod report;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,11 +32,9 @@ use rq_sync::lock;
 use rq_transport::Network;
 use tokio::{sync::Notify, time::Instant};
 
+pub(crate) use self::report::{BrokenLinkMessage, Report};
 use super::{Peer, TypeConfig, latency::Latencies};
-use crate::{
-    base::{disk_state::DiskState, identity::LocalIdentity},
-    replication::rpc::message::{BrokenLinkMessage, Metadata},
-};
+use crate::base::identity::LocalIdentity;
 
 /// The links of this node, and what the other members report about theirs.
 pub(crate) struct Links {
@@ -72,14 +71,6 @@ pub(crate) struct Target {
 struct Failure {
     cause: Cause,
     error: String,
-}
-
-/// The part of a member's [`Metadata`] that concerns links.
-struct Report {
-    raft_id: u64,
-    broken_links: Vec<BrokenLinkMessage>,
-    cannot_lead: bool,
-    log_hangs: bool,
 }
 
 impl Target {
@@ -209,22 +200,16 @@ impl Links {
         rq_health::links::Links(all)
     }
 
-    /// Records the metadata of a member, or that it has not responded.
-    pub(crate) fn record_report(&self, node_id: &str, metadata: Option<&Metadata>) {
+    /// Records the report of a member, or that the member has not responded.
+    pub(crate) fn record_report(&self, node_id: &str, report: Option<Report>) {
         let mut reports = lock(&self.reports);
-        let Some(metadata) = metadata else {
+        let Some(report) = report else {
             reports.remove(node_id);
             return;
         };
-        if metadata.leads {
-            lock(&self.broken_for_leader).clone_from(&metadata.broken_links);
+        if report.leads {
+            lock(&self.broken_for_leader).clone_from(&report.broken_links);
         }
-        let report = Report {
-            raft_id: metadata.raft_id,
-            broken_links: metadata.broken_links.clone(),
-            cannot_lead: metadata.disk_state() == DiskState::Stuck,
-            log_hangs: metadata.log_hangs,
-        };
         reports.insert(node_id.to_owned(), report);
     }
 

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::{
     Level, Unready,
-    replication::rpc::message::BrokenLinkMessage,
+    replication::raft::links::BrokenLinkMessage,
     testing::simulator::{
         node::{simulated_runtime, write},
         schedules::{
