@@ -106,6 +106,7 @@ mod tests {
         let files = [
             "crates/server/rq-node/src/testing/scenarios/crash.rs",
             "crates/server/rq-node/src/testing/scenarios/schedules.rs",
+            "crates/server/rq-node/src/testing/scenarios/scripted/links.rs",
             "crates/engine/rq-storage/src/log/crash.rs",
             "crates/engine/rq-sqlite/tests/apply/determinism.rs",
             "tests/repo/fuzz.rs",
