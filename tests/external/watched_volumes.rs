@@ -14,6 +14,7 @@ pub(crate) fn suites() -> Vec<Suite> {
     let need = || Disk::mount().map(drop);
     vec![
         Suite { name: "watched_volumes::a_small_volume", need, run: small_volume },
+        Suite { name: "watched_volumes::a_full_volume", need, run: full_volume },
         Suite { name: "watched_volumes::another_user", need, run: another_user },
         Suite { name: "watched_volumes::a_one_off_container", need, run: one_off_container },
         Suite { name: "watched_volumes::without_leases", need, run: without_leases },
@@ -36,6 +37,17 @@ fn small_volume() {
     );
     fs::write(desk.path("script"), script).unwrap();
     desk.expect("unshare -m sh -e script", 0, "archived 1 database");
+}
+
+fn full_volume() {
+    let desk = Desk::new();
+    let script = format!(
+        "mkdir data; mount -t tmpfs -o size=8m volume data
+         sqlite3 data/a.db {CREATE} 'UPDATE t SET v = randomblob(3000000)'
+         head -c 4500000 /dev/zero > data/filler; {WATCH} --once"
+    );
+    fs::write(desk.path("script"), script).unwrap();
+    desk.expect("unshare -m sh -e script", 1, "not enough free disk space");
 }
 
 fn another_user() {

@@ -107,19 +107,6 @@ fn a_single_file_is_tested_while_it_is_idle() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
-fn a_full_disk_fails_the_last_point() {
-    let mut fixture = Fixture::new("");
-    // This file system reports no free space.
-    fixture.settings.scratch = "/proc".into();
-    let mut watcher = start(&fixture);
-    watcher.close();
-    poll_until(&mut watcher, |file| file.progress == FileProgress::DatabaseFails);
-    let error = watcher.status()[""].archive.error.clone().unwrap();
-    assert!(error.contains("not enough free disk space"), "{error}");
-}
-
-#[test]
 fn the_points_of_an_outage_survive_lost_responses() {
     let fixture = Fixture::new("");
     let mut watcher = start(&fixture);
