@@ -179,7 +179,9 @@ fn runbook_commands(desk: &Desk, message: &str, heading: &str) -> Vec<String> {
     let section = runbook.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
     let commands = section.lines().filter_map(|line| line.trim_start().strip_prefix("$ "));
     let adapt = |command: &str| {
-        let local = command.replace("ssh db1 sudo ", "").replace("/var/lib/rq", "node1");
+        let local = command.replace("ssh db1 '", "sh -c '").replace("ssh db1 ", "");
+        assert!(!local.contains("ssh "), "this command would leave the machine: {command}");
+        let local = local.replace("sudo ", "").replace("/var/lib/rq", "node1");
         local.replace("s3://my-bucket/prod", "archive").replace("--confirm prod", "--confirm 1")
     };
     let commands: Vec<_> = commands.map(adapt).collect();
