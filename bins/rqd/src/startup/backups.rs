@@ -94,8 +94,12 @@ impl Database for BackupSource {
     }
 
     fn last_change(&self) -> u64 {
-        // An empty database must never overwrite a backup.
-        if self.0.is_empty() { 0 } else { self.0.last_change() }
+        // An empty database must never overwrite a backup. A restored one is visible shortly before
+        // its restore ends, but `restored_from` knows its source only afterwards.
+        if self.0.awaits_initial_database() || self.0.is_empty() {
+            return 0;
+        }
+        self.0.last_change()
     }
 
     fn cluster(&self) -> Option<String> {
