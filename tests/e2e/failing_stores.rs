@@ -184,6 +184,7 @@ fn no_member_serves_the_empty_database_while_the_leader_restores() {
     let steps = ["BEGIN", "SELECT count(*) FROM sqlite_schema"];
     let steps = steps.map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
     for node in members.iter().chain([&leader]) {
+        wait_until("the node has a leader", || node.get("/readyz").text().contains("leader ok"));
         let linearizable = "/db/query?level=linearizable&q=SELECT+1";
         for target in ["/readyz", local_read, linearizable, "/db/backup", "/db/backup?noleader"] {
             let response = node.get(target).text();

@@ -166,7 +166,8 @@ fn every_metric_in_the_alerts_dashboard_and_manual_exists() {
         // These need a mount, an application or another member, so the external tier checks them.
         let conditional =
             ["rq_mount_lag_entries", "rq_mount_holds_lock", "rq_mount_slow", "rq_link_broken"];
-        let is_permanent = |name: &&str| !conditional.contains(name) && !name.starts_with("rq_app_");
+        let is_permanent =
+            |name: &&str| !conditional.contains(name) && !name.starts_with("rq_app_");
         for name in asked.into_iter().filter(is_permanent) {
             let family =
                 ["_bucket", "_sum", "_count"].iter().find_map(|end| name.strip_suffix(end));
