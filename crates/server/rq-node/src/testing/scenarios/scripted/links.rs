@@ -34,8 +34,11 @@ use crate::{
     },
 };
 
-/// Writes must resume within this simulated time of the fault.
+/// Writes should resume within this simulated time of the fault.
 const RESUME_TIME: Duration = Duration::from_secs(7);
+/// Writes must resume within this time, at which the leader's first silence ends. A voter that has
+/// long been cut off from the leader needs it, because only openraft's timer repeats its pre-vote.
+const RESUME_TIME_MAX: Duration = Duration::from_secs(8);
 /// After this simulated time, readiness and the verdict must be true.
 const REPORT_TIME: Duration = Duration::from_secs(9);
 
@@ -269,6 +272,12 @@ impl Story {
 
         if allows_writes {
             sleep_until(fault + RESUME_TIME).await;
+            while self.leader().is_none() && fault.elapsed() < RESUME_TIME_MAX {
+                sleep(Duration::from_millis(50)).await;
+            }
+            if fault.elapsed() > RESUME_TIME {
+                eprintln!("no leader until {:?} after the fault", fault.elapsed());
+            }
             assert!(self.leader_writes().await, "writes have not resumed");
         }
 
@@ -351,6 +360,16 @@ fn a_leader_whose_large_packets_are_dropped_is_replaced() {
 fn an_idle_cluster_of_five_elects_the_only_voter_that_reaches_a_majority() {
     let pairs = [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3), (2, 3)];
     assert!(check(&Topology::fine(5).with(&pairs, DropsEverything), true, 1));
+}
+
+/// The only capable voter needs the vote of a node that still receives the leader's heartbeats.
+#[test]
+fn a_voter_that_is_cut_off_from_the_leader_is_elected_during_its_silence() {
+    let topology = Topology::fine(3)
+        .with(&[(0, 1)], RefusesConnections)
+        .with(&[(0, 2)], DropsEverything)
+        .with(&[(1, 0), (1, 2)], DropsLargePackets);
+    assert!(check(&topology, true, 6_863_791_501_911_930_458));
 }
 
 #[test]
