@@ -97,6 +97,14 @@ fn statements_are_counted_by_their_text_without_values() {
     assert_eq!(node.get("/db/statements").json(), json!({ "statements": [] }));
 }
 
+/// Whether a single node has this metric. The others need a mount, an application or another
+/// member, so the external tier checks them.
+fn is_permanent(name: &str) -> bool {
+    let conditional =
+        ["rq_mount_lag_entries", "rq_mount_holds_lock", "rq_mount_slow", "rq_link_broken"];
+    !conditional.contains(&name) && !name.starts_with("rq_app_")
+}
+
 #[test]
 fn every_metric_in_the_alerts_dashboard_and_manual_exists() {
     let folder = TempDir::new().unwrap();
@@ -163,12 +171,7 @@ fn every_metric_in_the_alerts_dashboard_and_manual_exists() {
         let text = fs::read_to_string(root.join(file)).unwrap();
         let asked = names(&text);
         assert!(asked.len() > 5, "{file}");
-        // These need a mount, an application or another member, so the external tier checks them.
-        let conditional =
-            ["rq_mount_lag_entries", "rq_mount_holds_lock", "rq_mount_slow", "rq_link_broken"];
-        let is_permanent =
-            |name: &&str| !conditional.contains(name) && !name.starts_with("rq_app_");
-        for name in asked.into_iter().filter(is_permanent) {
+        for name in asked.into_iter().filter(|name| is_permanent(name)) {
             let family =
                 ["_bucket", "_sum", "_count"].iter().find_map(|end| name.strip_suffix(end));
             assert!(kinds.contains_key(family.unwrap_or(name)), "{file} asks for {name}");
