@@ -2,10 +2,11 @@
 
 use std::{fs, process::Command, thread, time::Duration};
 
+use axum::{Router, body::Body};
 use rq_tests::{Node, binaries};
 use serde_json::json;
 use tempfile::TempDir;
-use tokio::runtime::Runtime;
+use tokio::{net::TcpListener, runtime::Runtime};
 
 #[path = "../../crates/backup/rq-backup/tests/backup/s3_server.rs"]
 #[expect(dead_code, reason = "another suite uses more of it")]
@@ -163,6 +164,34 @@ fn backups_work_with_google_and_azure() {
         assert_eq!(code, 0, "{said}");
         assert_eq!(run(&["backup", "show", &copy]).0, 9);
     });
+}
+
+/// Google responds like this when it decompresses an object, and so do some proxies.
+#[test]
+fn a_response_without_a_length_is_explained_for_every_provider() {
+    let respond = async || {
+        let headers = [("etag", "\"1\""), ("last-modified", "Mon, 04 Jan 2027 10:00:00 GMT")];
+        // A body that comes from a stream has no known length.
+        let stream = Body::from("SQLite format 3").into_data_stream();
+        (headers, Body::from_stream(stream))
+    };
+    let runtime = Runtime::new().unwrap();
+    let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    runtime.spawn(axum::serve(listener, Router::new().fallback(respond)).into_future());
+
+    let check = |bucket: &str, environment: &[(&str, &str)]| {
+        let url = format!("{bucket}/copy.sqlite?endpoint={endpoint}");
+        let mut command = Command::new(binaries::rqctl());
+        command.args(["backup", "verify", &url]).env_clear().envs(environment.iter().copied());
+        let (code, output) = end(command);
+        assert_eq!(code, 1, "{output}");
+        for part in ["copy.sqlite", "Google decompresses", "make the proxy keep Content-Length"] {
+            assert!(output.contains(part), "{bucket}: {output}");
+        }
+    };
+    with_google_and_azure(check);
+    check("s3://backups", &[("AWS_ACCESS_KEY_ID", KEY_ID), ("AWS_SECRET_ACCESS_KEY", SECRET)]);
 }
 
 #[test]

@@ -29,6 +29,9 @@ pub(crate) const ACCESS_DENIED: &[&str] = &["AccessDenied", "AuthorizationPermis
 /// Parts of the TLS library's messages about a server that does not speak TLS, and about an invalid certificate.
 pub(crate) const TLS_FAILURES: [&str; 2] = ["received corrupt message", "invalid peer certificate"];
 
+/// The library's message about a download whose length is not announced.
+pub(crate) const MISSING_LENGTH: &str = "Content-Length Header missing";
+
 /// Error codes of S3, Google and Azure, and parts of other messages, each with its meaning and remedy.
 const KNOWN: &[(&[&str], &str)] = &[
     (&["ExpiredToken", "TokenRefreshRequired"], "the credentials have expired; renew them"),
@@ -82,6 +85,12 @@ const KNOWN: &[(&[&str], &str)] = &[
         "the object is in cold storage; retrieve it first, as with aws s3api restore-object",
     ),
     (&["NotImplemented"], "the store does not support this request"),
+    (
+        &[MISSING_LENGTH],
+        "the response does not state the object's size, as when Google decompresses an object that has \
+         Content-Encoding: gzip, or a proxy rewrites responses; upload the object again without that \
+         encoding, or make the proxy keep Content-Length",
+    ),
 ];
 
 /// Without credentials the library queries the instance metadata service, which only cloud machines have.

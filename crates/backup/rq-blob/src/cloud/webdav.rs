@@ -31,7 +31,7 @@ use super::{
     READ_TIMEOUT,
     bucket::Connector,
     client_options, endpoint_url,
-    explain::{TLS_FAILURES, root_cause},
+    explain::{MISSING_LENGTH, TLS_FAILURES, root_cause},
     file_server::{Address, FileServer, FileStore, failure, not_found},
     http::LayerConnector,
     propfind::{self, Resource},
@@ -247,7 +247,7 @@ impl FileServer for WebDavServer {
         // `HEAD` cannot tell a file from the index page of a directory.
         if !options.head && !self.omits_length.load(Relaxed) {
             match self.store.get_opts(key, options.clone()).await {
-                Err(error) if root_cause(&error).contains("Content-Length Header missing") => {
+                Err(error) if root_cause(&error).contains(MISSING_LENGTH) => {
                     self.omits_length.store(true, Relaxed);
                 }
                 result => return result,
