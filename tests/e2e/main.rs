@@ -65,6 +65,12 @@ mod auto_backup;
 /// The continuous archive.
 mod archive;
 
+/// `archive.sqlite` of `-follow-archive`, read by another program.
+mod followed_file;
+
+/// The `sqlite3` shell with one open connection.
+mod sqlite_reader;
+
 /// Nodes whose own files are damaged.
 mod damage;
 

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 
 use crate::config::Config;
 
-/// The copy of the archived database, within the data directory.
+/// The copy of the archived database, within the data directory. Other programs read it by this name.
 const MIRROR: &str = "archive.sqlite";
 
 /// Opens the archive, if there is one to follow, and follows it until the process ends.

@@ -1,19 +1,28 @@
 //! Keeps a database file at the newest point of an archive, while others read it.
 //!
 //! The txid and checksum of its point are stored in the file, and are written in the same transaction as the pages.
+//! The file is changed in place, so other programs can keep it open. Only a new page size requires a new file.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use bytes::{Buf as _, BufMut as _};
-use rq_sqlite::{Label, PageWriter, Readers};
+use rq_sqlite::{Label, PageWriter, Readers, WalKeeper};
 
-use crate::{Archive, At, Error, File, Head, Pace, download::Download, ltx::read::Decoder};
+use crate::{
+    Archive, At, Catalog, Error, File, Head, Pace, download::Download, ltx::read::Decoder,
+};
 
 /// A database file that follows an archive.
 #[derive(Debug)]
 pub struct Mirror {
     archive: Archive,
     readers: Readers,
+    wal_keeper: WalKeeper,
+    /// Where a database with another page size is restored, before it replaces the file.
+    replacement: PathBuf,
     /// Its point.
     txid: u64,
     checksum: u64,
@@ -21,10 +30,21 @@ pub struct Mirror {
     head: Option<Head>,
 }
 
+/// The result of applying files of the archive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ApplyOutcome {
+    Applied,
+    /// Nothing was written, because a database in WAL mode cannot change its page size.
+    PageSizeDiffers,
+}
+
 impl Mirror {
     /// Opens the file. If it is missing, the newest point is restored into it; otherwise the store is not contacted.
     pub fn open(archive: &Archive, path: &Path, scratch: &Path) -> Result<Self, Error> {
         let readers = Readers::of_file(path, scratch)?;
+        let replacement = path.with_added_extension("new");
+        // A crash may have left this file.
+        drop(std::fs::remove_file(&replacement));
         if !path.exists() {
             // Remove a WAL left by a deleted database, or SQLite would apply it to the new file.
             for ending in ["-wal", "-shm"] {
@@ -38,9 +58,18 @@ impl Mirror {
             PageWriter::begin(&readers)?
                 .commit(sums.page_count(), &label(point.txid, point.checksum))?;
         }
+        let wal_keeper = WalKeeper::open(&readers)?;
         let mut label = &PageWriter::begin(&readers)?.label()[..];
         let (txid, checksum) = (label.get_u64(), label.get_u64());
-        Ok(Self { archive: archive.clone(), readers, txid, checksum, head: None })
+        Ok(Self {
+            archive: archive.clone(),
+            readers,
+            wal_keeper,
+            replacement,
+            txid,
+            checksum,
+            head: None,
+        })
     }
 
     /// The connections that read the file.
@@ -64,19 +93,45 @@ impl Mirror {
             && let Some((head, _)) =
                 self.archive.head()?.filter(|(head, _)| head.claimed == known.claimed)
             && let Some(files) = self.next_files(&head)?
-            && (files.is_empty() || self.apply(&files).is_ok())
+            && (files.is_empty() || matches!(self.apply(&files), Ok(ApplyOutcome::Applied)))
         {
             return Ok(());
         }
         let mut catalog = self.archive.catalog()?;
-        catalog.skipping_damaged(|catalog| {
+        let outcome = catalog.skipping_damaged(|catalog| {
             let newest = catalog.try_plan(At::Latest)?.point.txid;
             // Its point may have been pruned, or be that of another archive.
             let is_known = catalog.steps.contains_key(&self.txid)
                 && catalog.point(self.txid)?.checksum == self.checksum;
             self.apply(&catalog.chain_from(if is_known { self.txid } else { 0 }, newest))
         })?;
+        if outcome == ApplyOutcome::PageSizeDiffers {
+            self.replace_file(&mut catalog)?;
+        }
         self.head = catalog.head;
+        Ok(())
+    }
+
+    /// Restores the newest point into a new file, which takes the place of the old one.
+    fn replace_file(&mut self, catalog: &mut Catalog) -> Result<(), Error> {
+        let point = catalog.plan(At::Latest)?.point;
+        let sums = catalog.restore(point.txid, &self.replacement, Pace::Fast, &mut drop)?;
+
+        // After a failure of the next steps, the file is at no known point.
+        self.txid = 0;
+        self.head = None;
+        self.wal_keeper.replace_file(&self.readers, &self.replacement)?;
+        PageWriter::begin(&self.readers)?
+            .commit(sums.page_count(), &label(point.txid, point.checksum))?;
+        self.txid = point.txid;
+        self.checksum = point.checksum;
+
+        tracing::warn!(
+            component = "archive",
+            "the page size of the database in {} has changed, so the local copy was replaced; \
+             programs that read that file must open it again",
+            self.archive
+        );
         Ok(())
     }
 
@@ -96,14 +151,13 @@ impl Mirror {
         Ok((files.last().map_or(self.txid, |file| file.max) >= head.txid).then_some(files))
     }
 
-    fn apply(&mut self, files: &[File]) -> Result<(), Error> {
+    fn apply(&mut self, files: &[File]) -> Result<ApplyOutcome, Error> {
         let mut writer = PageWriter::begin(&self.readers)?;
         let (mut input, mut last) = (Download::of(&self.archive, files, 0), None);
         for file in files {
             let mut decoder = Decoder::begin(file, &mut input)?;
             if decoder.header.page_size as usize != writer.page_size() {
-                let advice = "the page size of the database has changed; move the data directory aside, and restart";
-                return Err(Error::Database(advice.to_owned()));
+                return Ok(ApplyOutcome::PageSizeDiffers);
             }
             while let Some((number, page)) = decoder.next()? {
                 writer.write(number, page)?;
@@ -114,7 +168,7 @@ impl Mirror {
             writer.commit(header.page_count, &label(header.max, header.checksum))?;
             (self.txid, self.checksum) = (header.max, header.checksum);
         }
-        Ok(())
+        Ok(ApplyOutcome::Applied)
     }
 }
 

@@ -194,7 +194,7 @@ pub use options::{
 pub use page_commit::{PageCommit, PageRecord};
 #[cfg(feature = "testing")]
 pub use pages::application::ApplicationCopy;
-pub use pages::mirror::{Label, PageWriter};
+pub use pages::mirror::{Label, PageWriter, WalKeeper};
 pub use pages::mounted::{MountedDatabase, PageTransaction};
 pub use pages::replacement::FileReplacement;
 pub use pages::tracker::{TrackedSnapshot, Tracker, WriteRecorder};

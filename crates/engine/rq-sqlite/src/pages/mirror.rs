@@ -1,21 +1,25 @@
 //! Writes raw pages into a database file in WAL mode, as one transaction, while others read it.
 
-use std::time::Duration;
+use std::{fs, io, ops::Range, path::Path, time::Duration};
 
 use rusqlite::{OpenFlags, ffi};
 
 use crate::{
     checkpoint::checkpoint,
     connection::{self, VfsConnection},
-    error::{LocalError, SqliteError},
+    error::{LocalError, SqliteError, local_error},
     file::checksum::big_endian,
     file::header::RESERVED,
     file::raw::{RawPages, SCHEMA_COOKIE},
+    file::{sibling_path, sync_directory},
     read::readers::Readers,
 };
 
 /// How long truncating the WAL waits for readers.
 const READERS_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// How long the replacement of the file waits for a canceled read to end.
+const READ_CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Caller-defined data, stored in the reserved bytes of page 1.
 pub type Label = [u8; RESERVED.end - RESERVED.start];
@@ -67,6 +71,25 @@ impl PageWriter {
         attempt(|| RawPages::of(&self.connection).write(number, data))
     }
 
+    /// Commits a database without tables, with an empty label.
+    fn commit_empty(mut self) -> Result<(), LocalError> {
+        const RESERVED_BYTES_PER_PAGE: usize = 20;
+        const FREELIST: Range<usize> = 32..40;
+        const SCHEMA_PAGE: usize = 100;
+        const TABLE_LEAF: u8 = 13;
+        const CONTENT_START: Range<usize> = SCHEMA_PAGE + 5..SCHEMA_PAGE + 7;
+
+        // SQLite stores the offset 65536 as 0.
+        let usable_bytes = self.page_size() - usize::from(self.first[RESERVED_BYTES_PER_PAGE]);
+        let content_start = u16::try_from(usable_bytes).unwrap_or(0);
+
+        self.first[FREELIST].fill(0);
+        self.first[SCHEMA_PAGE..].fill(0);
+        self.first[SCHEMA_PAGE] = TABLE_LEAF;
+        self.first[CONTENT_START].copy_from_slice(&content_start.to_be_bytes());
+        self.commit(1, &Label::default())
+    }
+
     /// Truncates the database to `page_count` pages, and commits.
     ///
     /// # Errors
@@ -86,6 +109,60 @@ impl PageWriter {
             self.connection.busy_timeout(READERS_TIMEOUT)?;
             checkpoint(&self.connection, ffi::SQLITE_CHECKPOINT_TRUNCATE).map(drop)
         })
+    }
+}
+
+/// An idle connection that keeps the WAL and its index usable for readers in other processes.
+///
+/// The first connection to a file rebuilds the index, and a reader without write permission fails
+/// meanwhile. The last connection of another program may delete both files.
+#[derive(Debug)]
+pub struct WalKeeper {
+    _connection: VfsConnection,
+}
+
+impl WalKeeper {
+    /// Opens the file of a pool that was made by [`Readers::of_file`].
+    ///
+    /// # Errors
+    /// A local failure.
+    pub fn open(readers: &Readers) -> Result<Self, LocalError> {
+        let PageWriter { connection, .. } = PageWriter::begin(readers)?;
+        attempt(|| Ok(connection.execute_batch("ROLLBACK; PRAGMA shrink_memory")?))?;
+        Ok(Self { _connection: connection })
+    }
+
+    /// Renames `replacement` over the pool's file, whose permissions it gets. Connections of other
+    /// processes keep the old file, so that file is emptied first: their queries then fail instead
+    /// of returning stale rows.
+    ///
+    /// # Errors
+    /// A local failure. The old file may then be empty or missing.
+    pub fn replace_file(
+        &mut self,
+        readers: &Readers,
+        replacement: &Path,
+    ) -> Result<(), LocalError> {
+        let (path, _) = readers.file();
+        let failed = |error| local_error(&format!("replacing {}", path.display()), &error);
+        let permissions = path.metadata().map_err(failed)?.permissions();
+        fs::set_permissions(replacement, permissions).map_err(failed)?;
+
+        let Some(_drained) = readers.drain(READERS_TIMEOUT, READ_CANCEL_TIMEOUT) else {
+            return Err(failed(io::Error::other("a running read does not stop")));
+        };
+        PageWriter::begin(readers)?.commit_empty()?;
+
+        // Neither a reader nor a restart after a crash may find a database with another's WAL.
+        for suffix in ["", "-wal", "-shm"] {
+            fs::remove_file(sibling_path(path, suffix)).map_err(failed)?;
+            sync_directory(path).map_err(failed)?;
+        }
+        fs::rename(replacement, path).map_err(failed)?;
+        sync_directory(path).map_err(failed)?;
+
+        *self = Self::open(readers)?;
+        Ok(())
     }
 }
 
