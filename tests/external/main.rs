@@ -37,6 +37,9 @@ mod alerts;
 /// Backups and archives in MinIO.
 mod minio;
 
+/// `az://` on Azurite, and `gs://` on `MinIO` behind an adapter.
+mod emulated_clouds;
+
 /// Backups and archives on OpenSSH's SFTP server and Apache's WebDAV server.
 mod file_servers;
 
@@ -168,6 +171,7 @@ fn main() -> ExitCode {
         cron_backups::suites(),
         watched_volumes::suites(),
         litestream::suites(),
+        emulated_clouds::suites(),
         chinook::suites(),
         sql_equal::suites(),
         full_disk::suites(),

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use crate::{Suite, clients::tool};
 
 /// User and password of the server.
-const KEYS: [&str; 2] = ["backups", "not-a-secret"];
+pub(crate) const KEYS: [&str; 2] = ["backups", "not-a-secret"];
 /// The timeout of every wait. Only a hang reaches it.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -55,7 +55,7 @@ pub(crate) fn suites() -> Vec<Suite> {
 }
 
 /// Starts the server, and returns its directory and its address.
-fn start() -> (TempDir, String, Process) {
+pub(crate) fn start() -> (TempDir, String, Process) {
     start_with(&[])
 }
 
@@ -68,7 +68,8 @@ fn start_with(flags: &[&str]) -> (TempDir, String, Process) {
         .args(["server", "--address", &server, "--console-address", &console])
         .args(flags)
         .arg(directory.path().join("data"))
-        .envs([("MINIO_ROOT_USER", KEYS[0]), ("MINIO_ROOT_PASSWORD", KEYS[1])]);
+        .envs([("MINIO_ROOT_USER", KEYS[0]), ("MINIO_ROOT_PASSWORD", KEYS[1])])
+        .env("MINIO_UPDATE", "off");
     let process = Process::start_command(command);
     wait("there is no server", || TcpStream::connect(&server).is_ok());
     (directory, server, process)
