@@ -63,6 +63,11 @@ mod backup_search;
 /// Programs that read the file beside their node.
 mod local_reads;
 
+/// The `sqlite3` shell with one open connection.
+#[path = "../e2e/sqlite_reader.rs"]
+#[expect(dead_code, reason = "the other tier uses more of it")]
+mod sqlite_reader;
+
 /// The console's exports, loaded back.
 mod exports;
 
@@ -166,12 +171,12 @@ fn main() -> ExitCode {
         alerts::suites(),
         compatibility::suites(),
         minio::suites(),
+        emulated_clouds::suites(),
         file_servers::suites(),
         rclone::suites(),
         cron_backups::suites(),
         watched_volumes::suites(),
         litestream::suites(),
-        emulated_clouds::suites(),
         chinook::suites(),
         sql_equal::suites(),
         full_disk::suites(),
