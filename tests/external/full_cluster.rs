@@ -78,9 +78,13 @@ impl SmallCluster {
         nodes[0].execute(&json!(["CREATE TABLE small (x)", events, EVENTS]).to_string());
         let cluster = Self { nodes, disks, desk };
         cluster.await_write_on_every_node();
+
+        // A checkpoint could never finish on a disk that is shrunk before the file has its full size.
+        let query = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size";
+        let database_bytes = cluster.nodes[0].value(query).as_u64().unwrap();
         for node in &cluster.nodes {
-            let size = |name| node.directory().join(name).metadata().unwrap().len();
-            wait_until("the rows are checkpointed", || size("db.sqlite") > 56 * MB);
+            let file_bytes = || node.directory().join("db.sqlite").metadata().unwrap().len();
+            wait_until("the rows are checkpointed", || file_bytes() >= database_bytes);
         }
         cluster
     }
