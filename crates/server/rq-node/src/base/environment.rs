@@ -4,7 +4,7 @@
 //! threads and the machine's disk. With simulated ones a whole node runs on one thread from one
 //! seed, and a failing run can be repeated.
 
-use std::{fmt::Debug, sync::Arc};
+use std::{cell::RefCell, fmt::Debug, sync::Arc};
 
 use rq_storage::{Execution, Files, RealFiles};
 use rq_transport::{Network, NoNetwork};
@@ -114,8 +114,44 @@ impl Clock for SystemClock {
 #[derive(Debug)]
 pub struct SystemEntropy;
 
+/// How many random bytes a thread requests at once. Each statement of a transaction needs 32.
+const ENTROPY_REQUEST_BYTES: usize = 512;
+
+thread_local! {
+    /// The random bytes that the kernel has given to this thread, and that nobody has used yet.
+    static UNUSED_ENTROPY: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+}
+
 impl Entropy for SystemEntropy {
     fn fill(&self, buffer: &mut [u8]) {
-        getrandom::fill(buffer).expect("the kernel gives random bytes");
+        UNUSED_ENTROPY.with_borrow_mut(|unused| {
+            if unused.len() < buffer.len() {
+                unused.resize(buffer.len().max(ENTROPY_REQUEST_BYTES), 0);
+                getrandom::fill(unused).expect("the kernel gives random bytes");
+            }
+
+            let remaining = unused.len() - buffer.len();
+            buffer.copy_from_slice(&unused[remaining..]);
+            unused.truncate(remaining);
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+
+    #[test]
+    fn no_random_bytes_are_used_twice() {
+        let mut seen = HashSet::new();
+        for length in [16, 48, 0, 496, 512, 2048].repeat(20) {
+            let mut buffer = vec![0; length];
+            SystemEntropy.fill(&mut buffer);
+            for block in buffer.chunks(16) {
+                assert!(seen.insert(block.to_vec()), "{block:?} is repeated");
+            }
+        }
     }
 }
