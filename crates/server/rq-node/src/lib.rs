@@ -75,7 +75,7 @@ pub use api::node::peers::{Contact, MemberReport};
 pub use api::node::readiness::Unready;
 pub use api::node::requests::AcceptedRequest;
 pub use api::node::session_host::SessionHost;
-pub use api::session::{AtomicOutcome, Intent, Session, SessionStatement};
+pub use api::session::{AtomicOutcome, Intent, Session, SessionSql, SessionStatement};
 /// Makes an `async fn` return a boxed future. Without this, the body of a public one would
 /// be compiled again in each crate that awaits it.
 use async_recursion::async_recursion as boxed;

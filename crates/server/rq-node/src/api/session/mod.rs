@@ -21,7 +21,7 @@ use rq_sql::{
 use rq_sqlite::{RULES_9, SessionState, is_true};
 
 pub use self::autocommit::AtomicOutcome;
-pub use self::statement::{Intent, SessionStatement};
+pub use self::statement::{Intent, SessionSql, SessionStatement};
 use crate::{
     Caller, Node, RequestKind, SessionError, StatementOutput, TransactionOutcome,
     base::request::reads_pages,

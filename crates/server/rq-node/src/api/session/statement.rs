@@ -2,7 +2,7 @@
 
 use rq_sql::classify::Refusal;
 use rq_sql::{
-    ErrorKind, Statement,
+    ErrorKind, Statement, Value,
     access::{Access, access},
     classify::{Kind, begins_with, kind, refusal},
     split::has_several,
@@ -16,6 +16,13 @@ use crate::{Begin, SessionError};
 const VALUE_CHARACTERS: usize = 64;
 
 const NO_QUERY_ONLY: &str = "not authorized: PRAGMA query_only: use BEGIN READONLY, or a user without the permission execute";
+
+/// An SQL text with its [`Intent`], before its parameters are bound.
+#[derive(Debug, PartialEq, Eq)]
+pub struct SessionSql {
+    text: String,
+    intent: Intent,
+}
 
 /// A statement with its [`Intent`].
 #[derive(Clone, Debug)]
@@ -53,6 +60,30 @@ pub enum Intent {
     Setting(String, String),
     /// A statement that SQLite runs.
     Run(Access),
+}
+
+impl SessionSql {
+    /// Classifies a text.
+    pub fn new(text: impl Into<String>) -> Self {
+        let text = text.into();
+        Self { intent: Intent::of(&text), text }
+    }
+
+    /// The text, as the client sent it.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// The kind of the statement.
+    pub fn intent(&self) -> &Intent {
+        &self.intent
+    }
+
+    /// The statement with these values for its parameters, by position.
+    pub fn with_values(&self, values: Vec<Value>) -> SessionStatement {
+        let statement = Statement::with(self.text.clone(), values);
+        SessionStatement { statement, intent: self.intent.clone() }
+    }
 }
 
 impl From<Statement> for SessionStatement {
