@@ -10,7 +10,8 @@ use std::{collections::BTreeMap, ops::Not};
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use rq_node::{Counters, Node, Session, SessionState, StoredOutcome, TransactionOutcome};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de};
+use serde_json::value::RawValue;
 
 use crate::{Rejection, proof::InTransaction, request::Work, streams::HranaStream};
 
@@ -61,7 +62,7 @@ pub(crate) struct Owner {
     #[serde(rename = "p")]
     pub(crate) process: u64,
     /// A random number that is valid for one request.
-    #[serde(rename = "k")]
+    #[serde(rename = "k", deserialize_with = "read_secret")]
     pub(crate) secret: u128,
     /// When the baton was issued, in milliseconds since the process began to keep streams.
     #[serde(rename = "m")]
@@ -167,16 +168,26 @@ impl Baton {
     }
 
     pub(crate) fn decode(text: &str) -> Result<Self, Rejection> {
-        let read = || {
-            let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
-            let (json, checksum) = bytes.split_last_chunk()?;
-            serde_json::from_slice(json)
-                .ok()
-                .filter(|_| crc32c::crc32c(json).to_le_bytes() == *checksum)
-        };
-        let baton = (text.len() <= BATON_BYTES_MAX).then(read).flatten();
-        baton.ok_or_else(|| Rejection::invalid_baton("it is damaged, or is from another server"))
+        let damaged = || Rejection::invalid_baton("it is damaged, or is from another server");
+        if text.len() > BATON_BYTES_MAX {
+            return Err(damaged());
+        }
+
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).map_err(|_| damaged())?;
+        let (json, checksum) = bytes.split_last_chunk().ok_or_else(damaged)?;
+        if crc32c::crc32c(json).to_le_bytes() != *checksum {
+            return Err(damaged());
+        }
+
+        // Given bytes instead of a string, the parser would check the encoding of each key again.
+        let json = str::from_utf8(json).map_err(|_| damaged())?;
+        serde_json::from_str(json).map_err(|_| damaged())
     }
+}
+
+/// Parses the digits of a secret in place. `serde_json` would first copy them, one at a time.
+fn read_secret<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u128, D::Error> {
+    <&RawValue>::deserialize(deserializer)?.get().parse().map_err(de::Error::custom)
 }
 
 #[cfg(test)]
