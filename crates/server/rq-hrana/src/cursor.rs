@@ -13,7 +13,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use rq_node::{Intent, StatementOutput};
+use rq_node::{Intent, SessionSql, StatementOutput};
 use rq_sql::{Column, End, ErrorKind, ResultSink, SinkError, Value, ValueRef};
 use rq_sync::lock;
 use tokio::{
@@ -102,7 +102,7 @@ pub(crate) async fn run(
 /// Whether the steps may change the state of their stream, and whether that state must not be lost unnoticed.
 fn effects(runner: &Runner<'_>, steps: &[BatchStep]) -> (bool, bool) {
     let texts = steps.iter().filter_map(|step| runner.text(&step.stmt.sql).ok());
-    texts.map(Intent::of).fold((false, false), |(may_change, may_begin), intent| {
+    texts.map(SessionSql::intent).fold((false, false), |(may_change, may_begin), intent| {
         let sets = matches!(intent, Intent::Setting(..) | Intent::ForeignKeys(Some(_)));
         (may_change || !intent.is_query(), may_begin || sets || intent.may_begin())
     })

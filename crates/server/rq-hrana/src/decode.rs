@@ -9,6 +9,7 @@ use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
+use rq_node::SessionSql;
 use rq_sql::Value;
 use serde::{
     Deserialize, Deserializer as _,
@@ -389,7 +390,7 @@ fn required<T>(name: &str, field: Option<T>) -> Result<T, String> {
 
 fn sql(text: Option<String>, id: Option<i32>) -> Result<Sql, String> {
     match (text, id) {
-        (Some(text), None) => Ok(Sql::Text(text)),
+        (Some(text), None) => Ok(Sql::Text(SessionSql::new(text))),
         (None, Some(id)) => Ok(Sql::Stored(id)),
         _ => Err("exactly one of `sql` and `sql_id` is needed".to_owned()),
     }

@@ -8,7 +8,7 @@ use crate::{
     batch::{self, StepOutput},
     encode::Json,
     failure::HranaError,
-    request::{BatchStep, Condition, Sql, Stmt},
+    request::{BatchStep, Condition, Stmt},
     runner::{Context, Runner},
     streams::Lease,
 };
@@ -47,8 +47,7 @@ pub(crate) async fn run(
 }
 
 fn controls(stmt: &Stmt) -> bool {
-    let Sql::Text(sql) = &stmt.sql else { return false };
-    matches!(Intent::of(sql), Intent::Begin(_) | Intent::Commit | Intent::Rollback)
+    matches!(stmt.sql.intent(), Some(Intent::Begin(_) | Intent::Commit | Intent::Rollback))
 }
 
 /// The batch that runs each statement if the one before has succeeded.

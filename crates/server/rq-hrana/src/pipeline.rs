@@ -1,7 +1,7 @@
 //! Runs a pipeline, and writes its response.
 
 use bytes::Bytes;
-use rq_node::{Intent, StatementOutput};
+use rq_node::StatementOutput;
 use rq_sql::classify::begins_with;
 
 use crate::{
@@ -93,7 +93,9 @@ fn open<'a>(json: &'a mut Json, kind: &str) -> &'a mut Json {
 }
 
 async fn describe(runner: &mut Runner<'_>, sql: &Sql, json: &mut Json) -> Result<(), HranaError> {
-    let sql = runner.single_statement(sql)?.to_owned();
+    let statement = runner.single_statement(sql)?;
+    let is_readonly = !statement.intent().is_write();
+    let sql = statement.text().to_owned();
     let columns = runner.describe(&sql).await?;
     json.attempt(|json| {
         open(json, "describe").raw(r#","result":{"params":["#);
@@ -102,7 +104,7 @@ async fn describe(runner: &mut Runner<'_>, sql: &Sql, json: &mut Json) -> Result
         }
         json.raw(r#"],"cols":"#).columns(&columns);
         json.raw(r#","is_explain":"#).put(&begins_with(&sql, &["explain"]));
-        json.raw(r#","is_readonly":"#).put(&!Intent::of(&sql).is_write()).raw("}");
+        json.raw(r#","is_readonly":"#).put(&is_readonly).raw("}");
         Ok(())
     })
 }

@@ -1,6 +1,6 @@
 //! Requests, after decoding.
 
-use rq_node::Intent;
+use rq_node::{Intent, SessionSql};
 use rq_sql::{Value, split::statements};
 
 /// The forms of request bodies.
@@ -45,7 +45,7 @@ pub(crate) enum StreamRequest {
 /// An SQL text.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Sql {
-    Text(String),
+    Text(SessionSql),
     /// The text that the stream has stored under this number.
     Stored(i32),
 }
@@ -81,15 +81,16 @@ pub(crate) enum Condition {
 impl Stmt {
     /// A statement without arguments.
     pub(crate) fn new(sql: impl Into<String>) -> Self {
-        let sql = Sql::Text(sql.into());
+        let sql = Sql::Text(SessionSql::new(sql));
         Self { sql, args: Vec::new(), named_args: Vec::new(), want_rows: true }
     }
 }
 
 impl Sql {
-    fn intent(&self) -> Option<Intent> {
+    /// The kind of the statement, unless its text is stored in the stream.
+    pub(crate) fn intent(&self) -> Option<&Intent> {
         match self {
-            Self::Text(text) => Some(Intent::of(text)),
+            Self::Text(sql) => Some(sql.intent()),
             Self::Stored(_) => None,
         }
     }
@@ -102,7 +103,7 @@ pub(crate) fn has_commit(script: &str) -> bool {
 
 impl Work {
     /// Whether `test` holds for a statement that may run, in their order. A stored text has no known intent.
-    pub(crate) fn any_statement(&self, mut test: impl FnMut(Option<Intent>) -> bool) -> bool {
+    pub(crate) fn any_statement(&self, mut test: impl FnMut(Option<&Intent>) -> bool) -> bool {
         match self {
             Self::Execute(stmt) => test(stmt.sql.intent()),
             Self::Cursor(steps) | Self::Batch(steps) => {
@@ -115,7 +116,7 @@ impl Work {
                     steps.iter().any(|step| test(step.stmt.sql.intent()))
                 }
                 StreamRequest::Sequence(Sql::Text(script)) => {
-                    statements(script).any(|segment| test(Some(Intent::of(segment.text))))
+                    statements(script.text()).any(|segment| test(Some(&Intent::of(segment.text))))
                 }
                 StreamRequest::Sequence(Sql::Stored(_)) => test(None),
                 _ => false,
@@ -125,13 +126,13 @@ impl Work {
 
     /// Whether the work may open a transaction.
     fn may_begin(&self) -> bool {
-        self.any_statement(|intent| intent.is_none_or(|intent| intent.may_begin()))
+        self.any_statement(|intent| intent.is_none_or(Intent::may_begin))
     }
 
     /// Whether the work may make any change permanent.
     pub(crate) fn may_commit(&self, mut in_transaction: bool) -> bool {
         self.any_statement(|intent| {
-            in_transaction &= intent != Some(Intent::Rollback);
+            in_transaction &= intent != Some(&Intent::Rollback);
             intent.is_none_or(|intent| intent.may_commit(in_transaction))
         })
     }
@@ -139,7 +140,7 @@ impl Work {
     /// Whether the first thing that the work does is ROLLBACK.
     pub(crate) fn begins_with_rollback(&self) -> bool {
         let Self::Pipeline(requests) = self else { return false };
-        matches!(requests.first(), Some(StreamRequest::Execute(stmt)) if stmt.sql.intent() == Some(Intent::Rollback))
+        matches!(requests.first(), Some(StreamRequest::Execute(stmt)) if stmt.sql.intent() == Some(&Intent::Rollback))
     }
 
     /// Whether the work may commit the transaction that is open at its start. `stores_commit` says whether a text that

@@ -1,13 +1,14 @@
 //! Runs the statements of one request on its stream.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use rq_node::{
-    AtomicOutcome, Caller, Intent, Node, SessionError, SessionStatement, StatementOutput,
+    AtomicOutcome, Caller, Intent, Node, SessionError, SessionSql, SessionStatement,
+    StatementOutput,
 };
 use rq_sql::{
-    Column, End, ResultSink, SinkError, Statement, ValueRef,
-    split::{has_several, statements},
+    Column, End, ResultSink, SinkError, ValueRef,
+    split::statements,
     token::{TokenKind, tokens},
 };
 use tokio::{task::coop::consume_budget, time::Instant};
@@ -71,7 +72,9 @@ impl Runner<'_> {
             let message = format!("a stream stores at most {STORED_TEXTS_MAX} SQL texts");
             return Err(HranaError::new("SQL_STORE_TOO_MANY", message));
         }
-        if stored.values().map(|text| text.len()).sum::<usize>() + sql.len() > STORED_BYTES_MAX {
+        if stored.values().map(|other| other.text().len()).sum::<usize>() + sql.len()
+            > STORED_BYTES_MAX
+        {
             let message = format!("a stream stores at most {STORED_BYTES_MAX} bytes of SQL");
             return Err(HranaError::new("SQL_STORE_TOO_LARGE", message));
         }
@@ -80,18 +83,18 @@ impl Runner<'_> {
         {
             return Err(HranaError::new("UNAVAILABLE", format!("{EXHAUSTED}; try again later")));
         }
-        self.stream.stored.insert(id, Arc::from(sql));
+        self.stream.stored.insert(id, SessionSql::new(sql));
         self.stream.stores_commit |= has_commit(sql);
         Ok(())
     }
 
     /// Returns the SQL of a statement, which is either inline or stored in the stream.
-    pub(crate) fn text<'s>(&'s self, sql: &'s Sql) -> Result<&'s str, HranaError> {
+    pub(crate) fn text<'s>(&'s self, sql: &'s Sql) -> Result<&'s SessionSql, HranaError> {
         let id = match sql {
             Sql::Text(text) => return Ok(text),
             Sql::Stored(id) => id,
         };
-        self.stream.stored.get(id).map(|text| &**text).ok_or_else(|| {
+        self.stream.stored.get(id).ok_or_else(|| {
             // If the text was lost with a transaction, the client must hear about the transaction.
             match (&self.context.halt_error, self.stream.session.outcome()) {
                 (Some(failure), _) => failure.clone(),
@@ -105,22 +108,27 @@ impl Runner<'_> {
     }
 
     /// Looks up an SQL text that must hold exactly one statement.
-    pub(crate) fn single_statement<'s>(&'s self, sql: &'s Sql) -> Result<&'s str, HranaError> {
-        let text = self.text(sql)?;
-        if !tokens(text).any(|token| token.is_significant() && token.kind != TokenKind::Semicolon) {
+    pub(crate) fn single_statement<'s>(
+        &'s self,
+        sql: &'s Sql,
+    ) -> Result<&'s SessionSql, HranaError> {
+        let statement = self.text(sql)?;
+        if !tokens(statement.text())
+            .any(|token| token.is_significant() && token.kind != TokenKind::Semicolon)
+        {
             return Err(HranaError::new("SQL_NO_STATEMENT", "the SQL text holds no statement"));
         }
-        if has_several(text) {
+        if *statement.intent() == Intent::Several {
             let message = "the SQL text holds more than one statement";
             return Err(HranaError::new("SQL_MANY_STATEMENTS", message));
         }
-        Ok(text)
+        Ok(statement)
     }
 
     /// Looks up the text of a statement, and binds its arguments.
     pub(crate) fn prepare(&self, stmt: &Stmt) -> Result<SessionStatement, HranaError> {
         let sql = self.single_statement(&stmt.sql)?;
-        Ok(Statement::with(sql, bind(sql, stmt)?).into())
+        Ok(sql.with_values(bind(sql.text(), stmt)?))
     }
 
     /// Runs a statement. The rows of a read go to `sink` if there is one; such a read has no deadline.
@@ -175,7 +183,7 @@ impl Runner<'_> {
 
     /// Runs a script up to its first error.
     pub(crate) async fn sequence(&mut self, sql: &Sql) -> Result<(), HranaError> {
-        let script = self.text(sql)?.to_owned();
+        let script = self.text(sql)?.text().to_owned();
         for segment in statements(&script).filter(|segment| !segment.is_empty) {
             self.execute(&Stmt { want_rows: false, ..Stmt::new(segment.text) }, None).await?;
         }

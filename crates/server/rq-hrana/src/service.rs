@@ -8,7 +8,7 @@ use std::{
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rq_api::results::MemoryBudget;
-use rq_node::{Caller, Error, Node, SessionHost, SessionState, TransactionOutcome};
+use rq_node::{Caller, Error, Intent, Node, SessionHost, SessionState, TransactionOutcome};
 use rq_security::Credentials;
 use tokio::{sync::Semaphore, time::Instant};
 
@@ -210,7 +210,7 @@ impl Hrana {
         if let Some(proof) = NotDone::of(error, work, start) {
             return Ok(proof);
         }
-        if work.any_statement(|intent| intent.is_some_and(|intent| intent.may_begin())) {
+        if work.any_statement(|intent| intent.is_some_and(Intent::may_begin)) {
             baton.lose_transaction(&reason);
         }
         let message = format!(

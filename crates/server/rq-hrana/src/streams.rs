@@ -13,7 +13,9 @@ use std::{
     time::Duration,
 };
 
-use rq_node::{Counter, Entropy as _, Node, Session, SystemEntropy, TransactionOutcome};
+use rq_node::{
+    Counter, Entropy as _, Node, Session, SessionSql, SystemEntropy, TransactionOutcome,
+};
 use rq_sync::lock;
 use tokio::{
     sync::{Mutex as AsyncMutex, OwnedMutexGuard},
@@ -39,7 +41,7 @@ const ABORTED_MAX: usize = 1024;
 pub(crate) struct HranaStream {
     pub(crate) session: Session,
     /// The stored SQL texts, by number.
-    pub(crate) stored: BTreeMap<i32, Arc<str>>,
+    pub(crate) stored: BTreeMap<i32, SessionSql>,
     /// Whether a text that may commit a transaction has been stored.
     pub(crate) stores_commit: bool,
     pub(crate) memory: Reservation,
@@ -49,7 +51,7 @@ impl HranaStream {
     /// Sets the reservation to what the stream holds between two statements.
     pub(crate) fn update_reservation(&mut self) {
         let stored: usize =
-            self.stored.values().map(|text| text.len() + STORED_TEXT_OVERHEAD).sum();
+            self.stored.values().map(|sql| sql.text().len() + STORED_TEXT_OVERHEAD).sum();
         self.memory.set(stored + self.session.memory_bytes());
     }
 }
