@@ -4,6 +4,7 @@
 //! in variables, as a test does for its child processes. Only without those variables does this module run Cargo.
 //!
 //! - `RQ_TEST_RQD`, `RQ_TEST_RQCTL`, `RQ_TEST_RQSH`, `RQ_TEST_XTASK`: the paths of existing programs.
+//! - `RQ_TEST_RQD_N1`, `RQ_TEST_RQD_N2`, …: another `rqd` for that member of each cluster.
 //! - `RQ_TEST_PROFILE`: the Cargo profile to build `rqd` with; default `dev`.
 
 use std::{
@@ -35,6 +36,12 @@ pub fn rqd() -> &'static Path {
         )
     });
     &RQD
+}
+
+/// The `rqd` that the environment names for the member with this node ID, such as a build for
+/// another processor.
+pub(crate) fn rqd_of_member(id: &str) -> Option<PathBuf> {
+    env::var_os(format!("RQ_TEST_RQD_{}", id.to_uppercase())).map(PathBuf::from)
 }
 
 /// The path of `rqctl`.

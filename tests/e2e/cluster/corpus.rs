@@ -27,6 +27,55 @@ pub(crate) const SCHEMA: &[&str] = &[
 const MAINTENANCE: [&str; 6] =
     ["VACUUM", "ANALYZE", "PRAGMA optimize", "REINDEX", "ANALYZE a", "REINDEX a_mixed"];
 
+/// The tables of [`MACHINE_DEPENDENT`].
+pub(crate) const MACHINE_SCHEMA: &[&str] = &[
+    "CREATE TABLE inputs(i INTEGER PRIMARY KEY, x REAL, y REAL, word TEXT)",
+    "CREATE TABLE results(value)",
+    "CREATE VIRTUAL TABLE texts USING fts5(body, tokenize = 'porter unicode61')",
+    "CREATE VIRTUAL TABLE old_texts USING fts4(body)",
+    "CREATE VIRTUAL TABLE areas USING rtree(id, x0, x1, y0, y1)",
+    "CREATE VIRTUAL TABLE shapes USING geopoly()",
+];
+
+/// Statements whose stored results could depend on the processor or on the C library: fused
+/// floating-point operations, mathematical functions, conversions that overflow, and the sign of
+/// `char`.
+pub(crate) const MACHINE_DEPENDENT: &[&str] = &[
+    "DELETE FROM inputs",
+    "WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r WHERE i < 200) \
+     INSERT INTO inputs SELECT i, random() / 1e18, abs(random() / 1e17), \
+     char(97 + i % 7, 224 + i % 5, 1040 + i % 3, 128512 + i % 2) FROM r",
+    "INSERT INTO results SELECT json_array(sin(x), cos(x), tan(x), asin(x / 10), acos(x / 10), \
+     atan(x), atan2(x, y), sinh(x), cosh(x), tanh(x), asinh(x), acosh(y), atanh(x / 10)) FROM inputs",
+    "INSERT INTO results SELECT exp(x) FROM inputs UNION ALL SELECT ln(y) FROM inputs \
+     UNION ALL SELECT pow(y, x) FROM inputs UNION ALL SELECT log(y, y + x * x) FROM inputs \
+     UNION ALL SELECT log2(y) + log10(y) FROM inputs UNION ALL SELECT mod(y, x) FROM inputs",
+    "INSERT INTO results SELECT x * y + x FROM inputs UNION ALL SELECT round(x * y, i % 12) FROM inputs \
+     UNION ALL SELECT sum(x * 1e9) OVER (ORDER BY i) - avg(y) OVER (ORDER BY i) FROM inputs \
+     UNION ALL SELECT total(x * y) FROM inputs GROUP BY i % 9",
+    "INSERT INTO results SELECT format('%!.25g %e %.30f %s', x, y * 1e300, x / 1e9, x * y) FROM inputs \
+     UNION ALL SELECT CAST(x || i || 'e' || (i * 3 - 320) AS REAL) FROM inputs",
+    "INSERT INTO results SELECT json_array(CAST(x * 1e300 AS INTEGER), x * 1e300 % 7, 1 << (x * 1e19), \
+     substr(word, x * 1e19, y * 1e19), round(x, y * 1e19), format('%d %c', x * 1e19, word), \
+     char(x * 1e19), date(x * 1e300), date(0, (x * 1e17) || ' days')) FROM inputs",
+    "INSERT INTO results SELECT julianday(y * 1e7 + x, 'unixepoch', x || ' days', y || ' seconds') \
+     || strftime('%f %J %s', '2020-01-02 03:04:05.' || abs(random()), x || ' months', 'subsec') FROM inputs",
+    "INSERT INTO results SELECT json_array(upper(word), unicode(substr(word, 2)), word LIKE '_à%', \
+     word GLOB '?[à-â]*', word < 'aá' COLLATE NOCASE, hex(packed), length(word), instr(word, 'á')) \
+     FROM (SELECT word, jsonb_array(word, x) AS packed FROM inputs)",
+    "INSERT INTO texts SELECT (SELECT group_concat(word, ' running ') FROM inputs \
+     WHERE i BETWEEN o.i AND o.i + o.i % 13) FROM inputs o",
+    "INSERT INTO old_texts SELECT body FROM texts LIMIT 100",
+    "INSERT INTO results SELECT bm25(texts) FROM inputs, texts \
+     WHERE i < 6 AND texts MATCH '\"' || word || '\" OR run'",
+    "INSERT INTO areas SELECT NULL, x, x + y, x * y, x * y + y / 3 FROM inputs",
+    "INSERT INTO shapes(_shape) \
+     SELECT geopoly_xform(geopoly_regular(x, y, y / 7 + 0.1, 3 + i % 9), x, 0.3, y, 1.7, x, y) FROM inputs",
+    "INSERT INTO results SELECT geopoly_area(a._shape) + geopoly_overlap(a._shape, b._shape) \
+     FROM shapes a, shapes b WHERE b.rowid = a.rowid + 1",
+    "ANALYZE",
+];
+
 /// A request of one statement.
 pub(crate) fn single(statement: &str) -> Request {
     Request::post("/db/execute", json!([statement]).to_string())

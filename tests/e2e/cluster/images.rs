@@ -6,6 +6,7 @@ use rq_tests::{
     Node, Random, Request,
     cluster::{Caller, Cluster, Forming, Image, RequestOutcome},
 };
+use serde_json::json;
 
 use super::{caller, corpus, number, seed};
 
@@ -43,6 +44,57 @@ fn hostile_requests_leave_equal_images() {
     for run in 0..number("RQ_CLUSTER_RUNS", 1) {
         println!("run {run}: RQ_SEED={}", seed + run);
         hostile_run(&mut Random::new(seed + run));
+    }
+}
+
+/// `.ci/run arm64` runs this test with one member that is built for another processor.
+#[test]
+fn each_member_leads_and_receives_a_snapshot() {
+    let mut cluster = Cluster::builder(3).forming(Forming::Expect).start();
+    cluster.node(0).execute(&json!(corpus::MACHINE_SCHEMA).to_string());
+
+    for member in 0..3 {
+        // Every member applies the entries of this leader. The images are compared before a
+        // snapshot can hide a difference.
+        hand_leadership_to(&cluster, member);
+        write_machine_dependent_values(&cluster, member);
+        cluster.assert_equal_images();
+
+        // The same member returns without its data, once the others have purged their logs.
+        fs::remove_dir_all(cluster.directory(member)).unwrap();
+        let others = Vec::from_iter((0..3).filter(|other| *other != member));
+        others.iter().for_each(|other| cluster.launch_again(*other));
+        others.iter().for_each(|other| cluster.wait_ready(*other));
+        for other in others {
+            cluster.wait("the log is not purged", || {
+                let response = cluster.node(other).post("/snapshot?trailing_logs=1", "");
+                matches!(response.status, 200 | 204).then_some(())
+            });
+        }
+        cluster.launch_again(member);
+        cluster.wait_ready(member);
+        cluster.wait("no snapshot is received", || {
+            cluster.node(member).log().contains("received a snapshot").then_some(())
+        });
+    }
+    write_machine_dependent_values(&cluster, 0);
+    cluster.assert_equal_images();
+}
+
+fn hand_leadership_to(cluster: &Cluster, member: usize) {
+    let target = json!({ "id": Cluster::id(member) }).to_string();
+    cluster.wait("the member does not lead", || {
+        if cluster.leader() == Some(member) {
+            return Some(());
+        }
+        cluster.node(member).post("/leader?wait", &target);
+        None
+    });
+}
+
+fn write_machine_dependent_values(cluster: &Cluster, member: usize) {
+    for statement in corpus::MACHINE_DEPENDENT {
+        cluster.node(member).execute(&json!([statement]).to_string());
     }
 }
 

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::{Image, Network, delay::DelayProxy};
-use crate::{Connection, Node, NodeBuilder, Request, free_addresses};
+use crate::{Connection, Node, NodeBuilder, Request, binaries, free_addresses};
 
 /// How long to wait for a cluster to reach a state. Only a hang reaches this timeout.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -310,6 +310,9 @@ impl Cluster {
         }
         if let Some(program) = &self.builder.program {
             builder = builder.program(program);
+        }
+        if let Some(program) = binaries::rqd_of_member(&Self::id(member)) {
+            builder = builder.program(&program);
         }
         if self.builder.errors_expected {
             builder = builder.errors_expected();
