@@ -6,18 +6,16 @@
 use std::time::Duration;
 
 use rq_client::Statement;
-use rq_sql::token::{Token, tokens};
+use rq_sql::{
+    sqlite_messages::{NameKind, unresolved_name},
+    token::{Token, tokens},
+};
 use rq_terminal::{
     failure::Failure,
     terminal::{self, Danger},
 };
 
-use crate::{
-    diagnostic::{self, ObjectKind},
-    lookup::LOOKUP_TIMEOUT,
-    shell::Shell,
-    sql,
-};
+use crate::{lookup::LOOKUP_TIMEOUT, shell::Shell, sql};
 
 /// The maximum number of double-quoted words to check. Each costs a request.
 const TEXTS_MAX: usize = 4;
@@ -68,7 +66,7 @@ impl Shell {
             let strict = format!("EXPLAIN QUERY PLAN {}", with_backticks(text, &texts)?);
             let (message, _) =
                 self.refusal(Statement { sql: strict, ..statement.clone() }, timeout)?;
-            let (name, ObjectKind::Column) = diagnostic::unknown(&message)? else { return None };
+            let (name, NameKind::Column) = unresolved_name(&message)? else { return None };
             let quoted = rq_sql::quote_identifier(name);
             // No warning is needed if SQLite rejects the statement anyway.
             let next = word_after(text, &quoted)?;

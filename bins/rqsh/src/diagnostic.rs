@@ -4,7 +4,9 @@ use std::ops::Range;
 
 use rq_api::error::Code;
 use rq_client::Error;
-use rq_sql::sqlite_messages::{is_corruption, is_foreign_key_violation, offending_token};
+use rq_sql::sqlite_messages::{
+    NameKind, is_corruption, is_foreign_key_violation, offending_token, unresolved_name,
+};
 use rq_sql::{
     classify::first_keyword,
     schema::AlterColumn,
@@ -22,32 +24,6 @@ const SHORTEST_MISSPELT: usize = 4;
 
 /// The maximum number of characters shown of the offending line.
 const SHOWN_MAX: usize = 100;
-
-/// The kind of object that SQLite did not find.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ObjectKind {
-    /// A table or view.
-    Table,
-    /// A column.
-    Column,
-    /// An index.
-    Index,
-    /// A function.
-    Function,
-}
-
-/// The prefix of SQLite's error for a column name that several tables have.
-const AMBIGUOUS: &str = "ambiguous column name: ";
-
-/// The text that precedes the unknown name in SQLite's messages.
-const UNKNOWN: [(&str, ObjectKind); 6] = [
-    (AMBIGUOUS, ObjectKind::Column),
-    ("no such table: ", ObjectKind::Table),
-    ("no such view: ", ObjectKind::Table),
-    ("no such column: ", ObjectKind::Column),
-    ("no such index: ", ObjectKind::Index),
-    ("no such function: ", ObjectKind::Function),
-];
 
 /// Returns the message with the offending line, a caret under the position, and the suggestions in `meant`. The text
 /// starts on `first_line` of its file.
@@ -142,17 +118,6 @@ pub(crate) fn request_failure(error: Error) -> Failure {
     with_page(failure, code)
 }
 
-/// Extracts the unknown name, and the kind of object, from SQLite's message.
-pub(crate) fn unknown(message: &str) -> Option<(&str, ObjectKind)> {
-    // SQLite's wording for an INSERT.
-    if let Some((table, column)) = message.split_once(" has no column named ")
-        && table.starts_with("table ")
-    {
-        return Some((column, ObjectKind::Column));
-    }
-    UNKNOWN.iter().find_map(|(words, missing)| Some((message.strip_prefix(words)?, *missing)))
-}
-
 /// Finds the keyword that the user misspelt: either the offending token, or the word before it, which SQLite may have
 /// parsed as a name.
 fn misspelt(before: &str, near: &str) -> Option<&'static str> {
@@ -184,7 +149,7 @@ fn foreign(text: &str) -> Option<&'static str> {
 
 /// Returns SQLite's equivalent of a statement or function from another SQL dialect.
 fn dialect_hint(text: &str, message: &str) -> Option<String> {
-    if let Some((name, ObjectKind::Function)) = unknown(message) {
+    if let Some((name, NameKind::Function)) = unresolved_name(message) {
         let equivalent = match name.to_ascii_lowercase().as_str() {
             "now" | "getdate" | "sysdate" | "utc_timestamp" => {
                 "datetime('now') or CURRENT_TIMESTAMP, which are in UTC"
@@ -229,7 +194,7 @@ pub(crate) fn places(text: &str, message: &str) -> Vec<Range<usize>> {
             it.text == name || it.name().is_some_and(|it| it.eq_ignore_ascii_case(name))
         })
     };
-    let means = |at: &usize| match (unknown(message), offending_token(message)) {
+    let means = |at: &usize| match (unresolved_name(message), offending_token(message)) {
         // The token `a.b` matches neither `b` nor `c.b`, nor an error about `a`.
         (Some((named, _)), _) => {
             let owner = named.rsplit('.').nth(1);
@@ -280,7 +245,7 @@ mod tests {
     use crate::similar::nearest;
 
     fn explain(text: &str, message: &str, names: &[String]) -> String {
-        let meant = unknown(message).and_then(|(name, _)| nearest(last_part(name), names));
+        let meant = unresolved_name(message).and_then(|(name, _)| nearest(last_part(name), names));
         let place = places(text, message).first().map(|place| place.start);
         super::explain(text, 1, message, place, meant.map(str::to_owned).as_slice())
     }

@@ -13,11 +13,11 @@ use rq_api::{
 };
 use rq_client::{Error, Statement};
 use rq_sql::classify::{Kind, kind};
-use rq_sql::sqlite_messages;
+use rq_sql::sqlite_messages::{self, NameKind};
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
-    diagnostic::{self, ObjectKind},
+    diagnostic,
     output::present::cells,
     parameters, plan, scope,
     shell::Shell,
@@ -59,8 +59,10 @@ impl Shell {
 
     /// Suggests names for the unknown name in an error message. Loads the schema if it is not cached.
     pub(crate) fn meant(&self, text: &str, message: &str) -> Vec<String> {
-        let Some((named, kind)) = diagnostic::unknown(message) else { return Vec::new() };
-        if kind != ObjectKind::Function && self.schema.get().tables.is_empty() {
+        let Some((named, kind)) = sqlite_messages::unresolved_name(message) else {
+            return Vec::new();
+        };
+        if kind != NameKind::Function && self.schema.get().tables.is_empty() {
             let refresh = self.schema.refresh(self.connection.client(), self.session.last_index);
             // A failure only means fewer suggestions.
             drop(self.connection.wait(with_timeout(LOOKUP_TIMEOUT, refresh)));

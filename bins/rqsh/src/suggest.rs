@@ -1,9 +1,11 @@
 //! Uses the cached schema to explain errors about unknown names and foreign keys.
 
-use rq_sql::token::{Token, tokens};
+use rq_sql::{
+    sqlite_messages::NameKind,
+    token::{Token, tokens},
+};
 
 use crate::{
-    diagnostic::ObjectKind,
     keywords::functions,
     schema::{ForeignKey, Schema},
     scope,
@@ -13,19 +15,19 @@ use crate::{
 impl Schema {
     /// Suggests the most similar name of a kind. For a column that exists in the statement's tables, returns its
     /// qualified names instead.
-    pub(crate) fn meant(&self, text: &str, name: &str, kind: ObjectKind) -> Vec<String> {
+    pub(crate) fn meant(&self, text: &str, name: &str, kind: NameKind) -> Vec<String> {
         let statement: Vec<_> = tokens(text).filter(Token::is_significant).collect();
         let derived = scope::derived(self, &statement);
         let names: Vec<&str> = match kind {
-            ObjectKind::Table => self
+            NameKind::Table => self
                 .tables
                 .keys()
                 .chain(derived.iter().map(|it| &it.name))
                 .map(String::as_str)
                 .collect(),
-            ObjectKind::Index => self.indexes.iter().map(String::as_str).collect(),
-            ObjectKind::Function => functions().collect(),
-            ObjectKind::Column => {
+            NameKind::Index => self.indexes.iter().map(String::as_str).collect(),
+            NameKind::Function => functions().collect(),
+            NameKind::Column => {
                 let named = scope::tables(self, &derived, &statement);
                 let columns =
                     named.iter().flat_map(|table| table.columns.iter().map(move |it| (table, it)));
@@ -93,7 +95,7 @@ mod tests {
             ("SELECT t.title FROM track t JOIN album AS a", "title", "a.Title"),
             ("SELECT id FROM track t, album WHERE 1", "id", "t.Id album.Id"),
         ] {
-            assert_eq!(schema.meant(text, name, ObjectKind::Column).join(" "), expected, "{text}");
+            assert_eq!(schema.meant(text, name, NameKind::Column).join(" "), expected, "{text}");
         }
     }
 }

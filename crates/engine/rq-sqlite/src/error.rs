@@ -16,7 +16,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_sql::{ErrorKind, Origin, SqlError};
+use rq_sql::{ErrorKind, Origin, SqlError, sqlite_messages::is_not_authorized};
 use rusqlite::ffi;
 use thiserror::Error;
 
@@ -232,9 +232,7 @@ impl SqliteError {
     pub(crate) fn kind(&self) -> ErrorKind {
         match self.primary() {
             // A refused function has no code of its own.
-            ffi::SQLITE_ERROR if self.message.starts_with("not authorized") => {
-                ErrorKind::NotAuthorized
-            }
+            ffi::SQLITE_ERROR if is_not_authorized(&self.message) => ErrorKind::NotAuthorized,
             ffi::SQLITE_ERROR => ErrorKind::Sql,
             ffi::SQLITE_CONSTRAINT | ffi::SQLITE_MISMATCH => ErrorKind::Constraint,
             ffi::SQLITE_AUTH => ErrorKind::NotAuthorized,

@@ -111,6 +111,8 @@ mod large_writes;
 mod library;
 mod limits;
 mod memory;
+#[cfg(test)]
+mod message_tests;
 mod meter;
 mod options;
 mod page_commit;
@@ -154,7 +156,7 @@ pub use copy::dump::{
 pub use copy::exclude::{ExcludeError, exclude};
 pub use copy::export::{Export, ExportError, Journal};
 pub use copy::integrity::CheckReport;
-pub use copy::missing::{Missing, missing_in_schema, needs_extension};
+pub use copy::missing::{Missing, missing_in_schema};
 pub use copy::script::{ScriptError, run_script, run_script_within};
 pub use copy::stored_state::stored_state;
 pub use copy::survey::{

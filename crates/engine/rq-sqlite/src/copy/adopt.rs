@@ -15,6 +15,7 @@ use std::{
     thread,
 };
 
+use rq_sql::sqlite_messages::needs_extension;
 use rusqlite::{Connection, ffi};
 use thiserror::Error;
 
@@ -24,7 +25,6 @@ use crate::{
     copy::dump::{self, DumpError},
     copy::indexes::{Sums, sums_of_indexes, sums_of_rows},
     copy::integrity::CheckReport,
-    copy::missing::needs_extension,
     copy::read_ahead::ReadAhead,
     copy::script::{ScriptError, run_script},
     corruption,

@@ -9,13 +9,13 @@ use std::{
     sync::Mutex,
 };
 
+use rq_sql::sqlite_messages::needs_extension;
 use rq_sync::lock;
 use rusqlite::OpenFlags;
 use thiserror::Error;
 
 use crate::{
     connection,
-    copy::missing::needs_extension,
     error::LocalError,
     file::header,
     file::state::StoredState,

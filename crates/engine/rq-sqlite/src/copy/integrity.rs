@@ -2,7 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use rq_sql::schema::TableDefinition;
+use rq_sql::{
+    schema::TableDefinition,
+    sqlite_messages::{
+        is_nonconforming_row, is_unchecked_search_table, mismatched_index, stale_search_table,
+    },
+};
 use rusqlite::Connection;
 
 /// What the check of an intact file could not verify.
@@ -67,30 +72,9 @@ impl CheckReport {
             Some(index) => {
                 is_computed(connection, index) && self.differing_indexes.insert(index.to_owned())
             }
-            None => problem == "ok" || is_constraint_violation(problem),
+            None => problem == "ok" || is_nonconforming_row(problem),
         }
     }
-}
-
-/// The name of the table, if the problem comes from the check of a full-text module. The pages of
-/// its index are checked like those of any table.
-fn stale_search_table(problem: &str) -> Option<&str> {
-    if let Some(message) = problem.strip_prefix("fts5: ") {
-        let name = message.split_once("table \"").and_then(|(_, name)| name.strip_suffix('"'));
-        return Some(name.unwrap_or(message));
-    }
-    if let Some(message) = problem.strip_prefix("malformed inverted index for FTS") {
-        return Some(message.split_once(" table main.")?.1);
-    }
-    let message = problem.strip_prefix("unable to validate the inverted index for FTS")?;
-    Some(message.split_once(" table main.")?.1.rsplit_once(": ")?.0)
-}
-
-/// Whether a full-text module could not read the rows, as when they need an application's function.
-/// A rebuild would fail in the same way.
-fn is_unchecked_search_table(problem: &str) -> bool {
-    problem.starts_with("unable to validate ")
-        && !problem.ends_with(": database disk image is malformed")
 }
 
 /// Whether a full-text table has no rows from which to rebuild its index, which is then the only copy.
@@ -104,16 +88,6 @@ fn is_contentless(connection: &Connection, table: &str) -> bool {
     content.is_some_and(|name| name.is_empty())
 }
 
-/// The name of the index, if the problem is that its entries do not match the rows.
-fn mismatched_index(problem: &str) -> Option<&str> {
-    let starts = ["wrong # of entries in index ", "non-unique entry in index "];
-    starts
-        .iter()
-        .find_map(|start| problem.strip_prefix(start))
-        .or_else(|| Some(problem.strip_prefix("row ")?.split_once(" from index ")?.1))
-        .or_else(|| Some(problem.strip_prefix("index ")?.rsplit_once(" stores an imprecise ")?.0))
-}
-
 /// Whether an index is partial, or has an expression, a generated column or a collation. Versions of SQLite round numbers
 /// differently, and an application can redefine even `lower()` and `NOCASE`.
 fn is_computed(connection: &Connection, index: &str) -> bool {
@@ -122,13 +96,4 @@ fn is_computed(connection: &Connection, index: &str) -> bool {
         AND (list.partial OR part.cid = -2 OR upper(part.coll) <> 'BINARY'
             OR part.cid IN (SELECT cid FROM pragma_table_xinfo(object.tbl_name) WHERE hidden = 2))";
     connection.query_row(sql, [index], |_| Ok(())).is_ok()
-}
-
-/// Whether the problem is only a row that violates a constraint, as a row older than the constraint may.
-pub(crate) fn is_constraint_violation(problem: &str) -> bool {
-    problem.starts_with("CHECK constraint failed in ")
-        || ["NULL", "NUMERIC", "TEXT"]
-            .iter()
-            .any(|kind| problem.starts_with(&format!("{kind} value in ")))
-        || problem.starts_with("non-") && problem.contains(" value in ")
 }

@@ -72,19 +72,6 @@ impl fmt::Display for Missing {
     }
 }
 
-/// Whether SQLite's message says that it lacks something that an extension or an application provides.
-pub fn needs_extension(message: &str) -> bool {
-    missing_function(message).is_some()
-        || [
-            "no such collation sequence",
-            "no such module",
-            "no such tokenizer",
-            "no query solution",
-        ]
-        .iter()
-        .any(|start| message.starts_with(start))
-}
-
 /// Lists what the schema of an immutable file needs and this process lacks. No rows are read.
 ///
 /// # Errors

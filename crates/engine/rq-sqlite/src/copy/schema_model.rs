@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use rq_sql::sqlite_messages::missing_function;
+use rq_sql::sqlite_messages::{missing_collation, missing_function};
 use rq_sql::{
     quote_identifier,
     schema::{ObjectKind, SchemaObject},
@@ -196,7 +196,7 @@ impl SchemaModel {
             if let Some(name) = missing_function(&error.message) {
                 let flags = FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
                 self.0.create_scalar_function(name, -1, flags, |_| Ok(Null))?;
-            } else if let Some(name) = error.message.strip_prefix("no such collation sequence: ") {
+            } else if let Some(name) = missing_collation(&error.message) {
                 add_placeholder_collation(&self.0, name);
             } else {
                 return Err(error);

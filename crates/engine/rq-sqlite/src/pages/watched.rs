@@ -16,12 +16,12 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rq_sql::sqlite_messages::is_nonconforming_row;
 use rusqlite::{OpenFlags, ffi};
 
 use crate::{
     checkpoint::checkpoint,
     connection::{self, VfsConnection},
-    copy::integrity::is_constraint_violation,
     error::{LocalError, LocalKind, SqliteError, local_error},
     file::sums::Sums,
     pages::{
@@ -435,7 +435,7 @@ impl OpenDatabase {
         let check =
             self.locker.query_row("PRAGMA quick_check(1)", [], |row| row.get::<_, String>(0));
         match check.map_err(SqliteError::from) {
-            Ok(result) if result == "ok" || is_constraint_violation(&result) => Ok(()),
+            Ok(result) if result == "ok" || is_nonconforming_row(&result) => Ok(()),
             Ok(problem) => Err(refusal(&format!("{REPLACED}, and is damaged: {problem}"))),
             // The schema needs a function or a collation of the application.
             Err(error) if error.code & 0xff == ffi::SQLITE_ERROR => Ok(()),

@@ -8,6 +8,7 @@ use rq_sql::{
     Value,
     literal::{quote_text, readable},
     quote_identifier,
+    sqlite_messages::names_constrained_column,
     token::{TokenKind, tokens},
 };
 
@@ -138,7 +139,7 @@ impl Planner {
                         && default_value(&definition, declared) == Some(Value::Null)
                 })
         });
-        if required.iter().any(|(name, ..)| reason.ends_with(name)) {
+        if required.iter().any(|(name, ..)| names_constrained_column(reason, name)) {
             let mut options = Vec::new();
             for (name, table, column) in required {
                 let is_text =

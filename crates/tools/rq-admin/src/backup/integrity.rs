@@ -12,8 +12,8 @@ use rq_blob::{
     encryption::Identities,
     timeout::{bounded, bounded_reader, while_responsive},
 };
-use rq_sql::sqlite_messages::is_lack_of_resources;
-use rq_sqlite::{AdoptError, ScriptError, needs_extension};
+use rq_sql::sqlite_messages::{is_lack_of_resources, needs_extension};
+use rq_sqlite::{AdoptError, ScriptError};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption,

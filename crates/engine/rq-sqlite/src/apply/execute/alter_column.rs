@@ -1,6 +1,8 @@
 //! Runs the rebuild behind `ALTER COLUMN … TO` as one statement of a request.
 
-use rq_sql::{ErrorKind, Origin, SqlError, schema::AlterColumn};
+use rq_sql::{
+    ErrorKind, Origin, SqlError, schema::AlterColumn, sqlite_messages::is_unexpected_token,
+};
 use rusqlite::{Connection, ffi};
 
 use super::{Execution, StatementResult};
@@ -45,7 +47,7 @@ impl From<SqliteError> for RebuildError {
 impl Execution<'_> {
     /// Recognizes `ALTER COLUMN … TO` in a text that SQLite has failed to compile.
     pub(super) fn as_alter_column(&self, sql: &str, refused: &CompileError) -> Option<AlterColumn> {
-        if self.session.rules() < RULES_9 || !refused.error.message.ends_with("syntax error") {
+        if self.session.rules() < RULES_9 || !is_unexpected_token(&refused.error.message) {
             return None;
         }
         AlterColumn::parse(sql)

@@ -7,6 +7,7 @@
 use rq_sql::{
     SqlError, Statement,
     classify::begins_with,
+    sqlite_messages::is_missing_column_in_expression,
     token::{Token, TokenKind, tokens},
 };
 
@@ -58,7 +59,7 @@ impl Execution<'_> {
             }
             // Any other error is reported for the original text.
             Err(refusal) => Ok(Some(self.compile_error(refusal)?)
-                .filter(|error| error.message.starts_with("no such column"))),
+                .filter(|error| is_missing_column_in_expression(&error.message))),
         }
     }
 }

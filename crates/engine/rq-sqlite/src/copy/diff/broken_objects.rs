@@ -3,6 +3,7 @@
 use rq_sql::{
     quote_identifier,
     schema::{ObjectKind, SchemaObject},
+    sqlite_messages::{is_foreign_key_mismatch, is_missing_tokenizer, missing_table},
 };
 
 use super::{Comparison, DiffError, file::DatabaseFile};
@@ -47,7 +48,7 @@ impl Comparison {
                 _ => continue,
             };
             // A mismatched foreign key is reported with the violations.
-            if !error.starts_with("foreign key mismatch") && !self.is_due_to_extension(&error) {
+            if !is_foreign_key_mismatch(&error) && !self.is_due_to_extension(&error) {
                 broken.push(BrokenObject { kind: object.kind, name: object.name.clone(), error });
             }
         }
@@ -56,9 +57,9 @@ impl Comparison {
 
     /// Whether an error arises only because this process lacks an extension that the nodes have.
     fn is_due_to_extension(&self, error: &str) -> bool {
-        match rq_sql::sqlite_messages::missing_table(error) {
+        match missing_table(error) {
             Some(name) => self.after.table(name.strip_prefix("main.").unwrap_or(name)).is_some(),
-            None => error.starts_with("no such tokenizer"),
+            None => is_missing_tokenizer(error),
         }
     }
 }

@@ -483,7 +483,7 @@ fn step(rows: &mut PreparedStatement, what: &str) -> Result<bool, LocalError> {
 
 fn unreadable(mut error: SqliteError, what: &str) -> LocalError {
     // SQLite says this if an index that holds the rows has an unknown collation.
-    if error.message.starts_with("no query solution") {
+    if rq_sql::sqlite_messages::has_no_query_plan(&error.message) {
         error.message.push_str(", because a collation of the application is missing; back up the database as a SQLite file");
     }
     if error.local_kind() == Some(crate::LocalKind::Corrupt) {

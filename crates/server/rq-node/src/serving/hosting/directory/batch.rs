@@ -6,7 +6,7 @@ use rq_mount_protocol::directory::{
     Batch, CHUNK_BYTES, DirectoryOutcome, Extent, FILES_MAX, Ownership, RECORD_BYTES, Space,
     TakeOver, Version,
 };
-use rq_sql::{ErrorKind, SqlError, Statement, Value};
+use rq_sql::{ErrorKind, SqlError, Statement, Value, sqlite_messages::names_constrained_column};
 use rq_sync::lock;
 
 use super::{
@@ -118,7 +118,9 @@ impl Directories {
         let may_grow = lock(&self.catalog).voters.admits_growth(row.version.epoch);
         let ceiling = if may_grow { i64::MAX.unsigned_abs() } else { row.used };
         match self.execute(statements(row, batch, ceiling)).await {
-            Err(CallError::Statement(error)) if error.message.ends_with("garbage.inode") => {
+            Err(CallError::Statement(error))
+                if names_constrained_column(&error.message, "garbage.inode") =>
+            {
                 Box::pin(self.sweep_before(row.tables, batch)).await?;
                 Box::pin(self.execute(statements(row, batch, ceiling))).await
             }
@@ -128,17 +130,19 @@ impl Directories {
 
     /// Interprets the failure of a batch whose base is current.
     fn explain(&self, name: &str, error: SqlError) -> CallError {
-        match (error.kind, error.message.rsplit(' ').next()) {
-            (ErrorKind::Constraint, Some("directory.quota")) => CallError::full(format!(
+        let has_failed_on = |column| {
+            error.kind == ErrorKind::Constraint && names_constrained_column(&error.message, column)
+        };
+        if has_failed_on("directory.quota") {
+            CallError::full(format!(
                 "{name} exceeds its size limit, or {FILES_MAX} files; see rqctl app resize"
-            )),
-            (ErrorKind::Constraint, Some("directory.used")) => {
-                lock(&self.catalog).voters.disk_full().into()
-            }
-            (ErrorKind::Constraint, Some("garbage.number")) => {
-                CallError::rejected("a batch writes beyond the end of a file")
-            }
-            _ => CallError::Statement(error),
+            ))
+        } else if has_failed_on("directory.used") {
+            lock(&self.catalog).voters.disk_full().into()
+        } else if has_failed_on("garbage.number") {
+            CallError::rejected("a batch writes beyond the end of a file")
+        } else {
+            CallError::Statement(error)
         }
     }
 }
