@@ -16,7 +16,10 @@ use super::policy::{Disk, RELEASE_BYTES_MIN, Upload, is_shared_disk};
 /// The value of a size that could not be measured.
 const UNKNOWN: u64 = u64::MAX;
 
-/// The only part of a node that asks the file system for its free space.
+/// The only part of this crate that asks the file system for its free space.
+///
+/// Lower crates cannot use the gauge. `rq-storage` measures the disk to size the log's segments and
+/// to decide how it removes a large file, and `rq-sqlite` to explain a fault in a mapped file.
 #[derive(Debug)]
 pub(crate) struct DiskGauge {
     files: Arc<dyn Files>,
