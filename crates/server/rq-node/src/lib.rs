@@ -84,6 +84,7 @@ pub use base::command::checksum::RunningChecksum;
 pub use base::compatibility::CompatibleRelease;
 pub use base::environment::{Clock, Entropy, Environment, SystemClock, SystemEntropy};
 pub use base::error::{EffectKnown, Error, OpenError};
+pub use base::free_space::policy::SpaceShortage;
 pub use base::memory::decoded_bytes;
 pub use base::observe::clients::{client_address, with_client_address};
 pub use base::observe::histogram::{Histogram, Times};
@@ -97,7 +98,6 @@ pub use base::options::{
     Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,
 };
 pub use base::request::{Level, Request, RequestKind, ServiceReport};
-pub use base::space::policy::SpaceShortage;
 pub use base::write_limits::{ExplicitLimits, default_mount_commit_bytes};
 pub use control::cancelling::CancelError;
 pub use control::cluster::conditional::{MemberChange, VersionedMembers};

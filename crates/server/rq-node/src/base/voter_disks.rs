@@ -1,7 +1,7 @@
 //! Remembers the disks of the other voters, and picks those that a majority would need.
 //!
 //! Followers track the disks too, so that the first write after a failover has the right budget
-//! (`serving/write/space.rs`). A report stays valid for long, because a node's capacity does not
+//! (`serving/write/disk_admission.rs`). A report stays valid for long, because a node's capacity does not
 //! change when its database or its WAL grows.
 
 use std::{

@@ -28,7 +28,7 @@ use crate::{
     serving::{
         read::ROUND_TIMEOUT,
         transaction::Transactions,
-        write::{damage, space::SpaceUse},
+        write::{damage, disk_admission::SpaceUse},
     },
 };
 

@@ -20,11 +20,11 @@ use crate::{
     base::{
         command::DiskLimit,
         environment::Environment,
-        observe::metrics::{Metrics, milliseconds},
-        space::{
+        free_space::{
             DiskGauge,
             policy::{RELEASE_BYTES_MIN, WalRelease},
         },
+        observe::metrics::{Metrics, milliseconds},
         worker_permits::WorkerPermits,
     },
     state_machine::{

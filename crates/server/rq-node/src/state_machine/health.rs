@@ -27,7 +27,7 @@ use rq_sync::lock;
 
 use crate::{
     Error, Impairment,
-    base::{disk_state::DiskState, space::DiskGauge},
+    base::{disk_state::DiskState, free_space::DiskGauge},
     state_machine::{damage::DamageRecord, progress::Progress},
 };
 

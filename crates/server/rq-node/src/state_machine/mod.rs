@@ -5,12 +5,12 @@ pub(crate) mod backup;
 pub(crate) mod cdc;
 pub(crate) mod current_entry;
 pub(crate) mod damage;
+pub(crate) mod disk_usage;
 pub(crate) mod engine;
 pub(crate) mod health;
 pub(crate) mod history;
 pub(crate) mod parking;
 pub(crate) mod progress;
-pub(crate) mod space;
 pub(crate) mod spare_tracker;
 
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(crate) struct StateLayer {
     pub(crate) engine: Arc<engine::Engine>,
     pub(crate) progress: Arc<progress::Progress>,
     pub(crate) health: Arc<health::Health>,
-    pub(crate) space: Arc<space::DiskSpace>,
+    pub(crate) space: Arc<disk_usage::DiskSpace>,
     pub(crate) copier: backup::DatabaseCopier,
     pub(crate) changes: Arc<cdc::Changes>,
     pub(crate) history: Arc<history::History>,

@@ -4,7 +4,7 @@ use std::{io, num::NonZeroU64, path::Path, sync::atomic::Ordering};
 
 use crate::{
     Error, LoadProgress, Node, Replacement, ReplacementError, ScratchFile, ScriptRun,
-    SpaceShortage, StagedLoad, WriteHold, base::space::policy::Claim,
+    SpaceShortage, StagedLoad, WriteHold, base::free_space::policy::Claim,
     replication::rpc::forward::Route,
 };
 

@@ -24,7 +24,7 @@ use rq_sync::lock;
 use crate::{
     Node, OpenError,
     api::node::{Inner, dispatch::Service, wiring::LowerLayers},
-    base::space::DiskGauge,
+    base::free_space::DiskGauge,
     base::{
         BaseLayer,
         archiving::ArchivePosition,
@@ -58,8 +58,8 @@ use crate::{
         stores::Stores,
     },
     state_machine::{
-        StateLayer, backup::DatabaseCopier, damage::DamageRecord, engine::Engine, health::Health,
-        parking::Parking, progress::Progress, space::DiskSpace,
+        StateLayer, backup::DatabaseCopier, damage::DamageRecord, disk_usage::DiskSpace,
+        engine::Engine, health::Health, parking::Parking, progress::Progress,
     },
 };
 

@@ -27,7 +27,7 @@ use crate::{
             freshness::Freshness, listing::Listings, lock::WriteLock, queues::ConflictQueues,
             short_calls::ShortCalls, starvation::Starvation, turns::Turns,
         },
-        write::{Writes, batcher::Batcher, space::ClusterSpace},
+        write::{Writes, batcher::Batcher, disk_admission::ClusterSpace},
     },
     state_machine::StateLayer,
 };

@@ -2,7 +2,7 @@
 
 use std::{fs, io, path::PathBuf};
 
-use crate::base::space::policy::Claim;
+use crate::base::free_space::policy::Claim;
 use rq_storage::Disposable;
 
 use crate::control::consistency::Checks;

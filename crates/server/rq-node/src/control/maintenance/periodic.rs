@@ -28,9 +28,9 @@ use rq_storage::{Execution, Log};
 use crate::{
     Error, Request,
     base::{
+        free_space::policy::CHECKPOINT_WAL_BYTES,
         observe::metrics::milliseconds,
         options::{Limits, Snapshots},
-        space::policy::CHECKPOINT_WAL_BYTES,
         threads::PeriodicThread,
     },
     control::maintenance::{Maintainer, schedule::Schedule},

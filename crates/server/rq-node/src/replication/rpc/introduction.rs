@@ -18,7 +18,7 @@ use crate::{
         Peer,
         links::{BrokenLinkMessage, Report},
     },
-    state_machine::{parking::ParkingReport, space::SpaceReport},
+    state_machine::{disk_usage::SpaceReport, parking::ParkingReport},
 };
 
 /// A node that wants to join or bootstrap a cluster.

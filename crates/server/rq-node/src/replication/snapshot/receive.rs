@@ -24,7 +24,7 @@ use std::{
     time::Duration,
 };
 
-use crate::base::space::{DiskGauge, policy::Claim};
+use crate::base::free_space::{DiskGauge, policy::Claim};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rq_sqlite::{Arrival, Replacer, StoredState, checksum_of_page};

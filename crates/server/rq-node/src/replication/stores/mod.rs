@@ -18,7 +18,7 @@ use rq_storage::{Execution, Files, Log, LogOptions, LogState, Salts, read_small,
 use self::reserve::DiskReserve;
 use crate::{
     OpenError,
-    base::space::DiskGauge,
+    base::free_space::DiskGauge,
     base::{
         environment::Environment,
         identity::{LocalIdentity, Paths},

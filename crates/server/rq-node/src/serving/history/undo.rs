@@ -21,7 +21,7 @@ use super::search::Search;
 use crate::{
     Error,
     base::command::Work,
-    base::space::policy::Claim,
+    base::free_space::policy::Claim,
     serving::{
         read::ROUND_TIMEOUT,
         transaction::{Transactions, held_lock::HeldLock},

@@ -34,7 +34,7 @@ pub(crate) use self::{
 use crate::{
     Error,
     serving::{read::Reads, transaction::lock::WriteLock, write::Writes},
-    state_machine::space::SpaceReport,
+    state_machine::disk_usage::SpaceReport,
 };
 
 /// Serves mounts and directories; see the module documentation.

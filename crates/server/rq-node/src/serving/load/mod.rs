@@ -53,7 +53,7 @@ use self::direct::DirectTransfer;
 pub use self::{script::ScriptRun, staged::StagedLoad};
 use crate::{
     CopyError, Error, Route,
-    base::space::policy::bytes_for_load,
+    base::free_space::policy::bytes_for_load,
     base::{
         BaseLayer,
         command::{

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     ClientScope, Error,
     base::command::{size, tag::Tag},
-    serving::write::{batcher::GroupMember, space::SpaceUse},
+    serving::write::{batcher::GroupMember, disk_admission::SpaceUse},
 };
 
 /// The most commits and statements in one turn.

@@ -35,7 +35,7 @@ use crate::{
     },
     serving::{
         read::{LongEntryPolicy, ROUND_TIMEOUT},
-        write::space::{ClusterSpace, SpaceUse},
+        write::disk_admission::{ClusterSpace, SpaceUse},
     },
 };
 

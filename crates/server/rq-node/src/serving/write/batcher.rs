@@ -60,6 +60,7 @@ use crate::{
     replication::raft::{consensus::Consensus, log_capacity::has_capacity},
     serving::write::{
         claim::{Claim, ClaimOnDrop},
+        disk_admission::ClusterSpace,
         disruptive::{DisruptionRecorder, DisruptiveStatements, mentions_rollback},
         gate::WriteGate,
         holds::Holds,
@@ -70,7 +71,6 @@ use crate::{
         long_entry,
         pipeline::{Pipeline, Slot},
         revoked::RevokedAttempts,
-        space::ClusterSpace,
     },
 };
 

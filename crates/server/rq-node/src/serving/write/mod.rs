@@ -1,13 +1,14 @@
 //! Writes: from a client's request to a proposal and its result.
 //!
 //! A write is refused before anything is proposed if the node is stopping, or if there is
-//! too little disk space (`space`). A request that is exactly one VACUUM, ANALYZE, REINDEX or `PRAGMA optimize` becomes
+//! too little disk space (`disk_admission`). A request that is exactly one VACUUM, ANALYZE, REINDEX or `PRAGMA optimize` becomes
 //! maintenance. VACUUM cannot run in the transaction of an entry, so a request that has it among other statements
 //! becomes several entries (`parts`). Everything else goes to the batcher unchanged.
 
 pub(crate) mod batcher;
 mod claim;
 pub(crate) mod damage;
+pub(crate) mod disk_admission;
 mod disruptive;
 pub(crate) mod gate;
 pub(crate) mod holds;
@@ -17,7 +18,6 @@ mod lost;
 pub(crate) mod parts;
 mod pipeline;
 mod revoked;
-pub(crate) mod space;
 
 use std::{
     sync::{
@@ -48,8 +48,8 @@ use crate::{
         kind::KindCache,
         write::{
             batcher::Batcher,
+            disk_admission::{ClusterSpace, SpaceUse},
             in_flight::ProposalOutcome,
-            space::{ClusterSpace, SpaceUse},
         },
     },
     state_machine::{StateLayer, current_entry::LONG_ENTRY},

@@ -6,7 +6,7 @@
 use rq_sqlite::{Entry, LocalError, LocalKind, Maintenance, Operation, Writer};
 
 use crate::{
-    base::space::DiskGauge,
+    base::free_space::DiskGauge,
     state_machine::{apply::durability::Durability, history::History},
 };
 

@@ -32,9 +32,9 @@ pub use self::download::{Backup, Content};
 use self::pace::PacedWriter;
 use crate::{
     Error, Limits,
-    base::space::policy::Claim,
+    base::free_space::policy::Claim,
     base::{command::checksum::RunningChecksum, environment::Environment, identity::Paths},
-    state_machine::{engine::Engine, health::Health, space::DiskSpace},
+    state_machine::{disk_usage::DiskSpace, engine::Engine, health::Health},
 };
 
 /// The memory limit for reads, divided by this number, is how much of a copy may stay in the page cache. Linux starts

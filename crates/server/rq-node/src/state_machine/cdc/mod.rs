@@ -29,12 +29,12 @@ use rq_sync::lock;
 
 use self::store::{NextRecord, ReadPosition, Store, View};
 use crate::base::environment::boot_id;
-use crate::base::memory::Reservation;
-use crate::base::options::Recording;
-use crate::base::space::{
+use crate::base::free_space::{
     DiskGauge,
     policy::{Disk, Record},
 };
+use crate::base::memory::Reservation;
+use crate::base::options::Recording;
 
 /// How long recording continues after the last subscriber has left, so that it can reconnect without a gap.
 const LINGER_TIME: Duration = Duration::from_secs(600);

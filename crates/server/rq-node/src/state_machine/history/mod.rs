@@ -33,7 +33,7 @@ use rq_history::{WriteId, status::HistoryStatus};
 use rq_storage::{File, Files};
 use rq_sync::lock;
 
-use crate::{base::options::Recording, base::space::DiskGauge};
+use crate::{base::free_space::DiskGauge, base::options::Recording};
 
 /// The history of one node.
 #[derive(Debug)]

@@ -260,7 +260,7 @@ mod tests {
     use rq_storage::{FaultFiles, FaultHook, OperationKind, Verdict};
 
     use super::*;
-    use crate::{base::options::Recording, base::space::DiskGauge};
+    use crate::{base::free_space::DiskGauge, base::options::Recording};
 
     /// The extensions of the files that were synced, in order.
     #[derive(Default)]

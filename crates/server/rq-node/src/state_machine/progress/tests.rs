@@ -1,7 +1,7 @@
 //! Tests of the progress of a node.
 
 use super::*;
-use crate::{Impairment, base::space::DiskGauge, state_machine::health::Health};
+use crate::{Impairment, base::free_space::DiskGauge, state_machine::health::Health};
 
 fn entry(index: u64) -> EntryId {
     EntryId { term: 1, index }

@@ -215,7 +215,7 @@ impl StoreBuilder<TypeConfig, Orderly, Orderly, Guard> for Builder {
         let files = Arc::new(RealFiles) as Arc<dyn Files>;
         let (log, _) = Log::open(files, &raft, log_options).unwrap();
         let progress = Arc::new(Progress::new(opened.state.applied));
-        let gauge = crate::base::space::DiskGauge::unlimited();
+        let gauge = crate::base::free_space::DiskGauge::unlimited();
         let health = Arc::new(Health::new(Arc::clone(&progress), gauge));
         let durability =
             Arc::new(Durability::new(checkpointer, Arc::clone(&health), self.execution));

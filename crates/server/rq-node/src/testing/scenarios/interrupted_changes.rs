@@ -8,7 +8,7 @@ use rq_sqlite::{ChangeListener as _, EntryId};
 
 use crate::{
     Recorded, Recording, Start,
-    base::space::DiskGauge,
+    base::free_space::DiskGauge,
     state_machine::cdc::Changes,
     testing::simulator::{
         seeded::Seeded,

@@ -9,7 +9,7 @@ use rq_storage::{LogOptions, Salts};
 use crate::{
     AcceptedRequest, Environment, Error, Level, Limits, Node, Options, Request, RequestKind, Route,
     ServiceReport, Snapshots, TimedOutcome, Timing,
-    base::space::DiskGauge,
+    base::free_space::DiskGauge,
     serving::read::{ROUND_TIMEOUT, gather::ValueCollector},
     state_machine::history::History,
     testing::simulator::seeded::Seeded,

@@ -26,8 +26,8 @@ use rq_transport::{Call, CallError, Handler, Lane, Network};
 use tempfile::TempDir;
 
 use crate::{
+    base::free_space::DiskGauge,
     base::observe::metrics::Metrics,
-    base::space::DiskGauge,
     replication::snapshot::{
         Installer, Receiver, SnapshotSource, TransferError, TransferOptions, TransferSummary,
         Transfers,

@@ -7,12 +7,12 @@ use rq_sync::lock;
 use super::{
     CATCH_UP_TIMEOUT, CallError, CallResult, Directories,
     schema::{ControlRow, State, control_rows},
-    space::{DatabaseSize, VoterSpace, directory_reserve},
+    voter_space::{DatabaseSize, VoterSpace, directory_reserve},
 };
 use crate::{
     Error,
     serving::{hosting::mount::Mounts, kind::DatabaseKind},
-    state_machine::space::SpaceReport,
+    state_machine::disk_usage::SpaceReport,
 };
 
 /// The maximum number of directories, including staged and removed ones.

@@ -8,7 +8,7 @@
 //!    check alone, so the catalog may be stale.
 //! 5. After a failure, the leader reads the directory's row linearizably, and tells a resent batch from an outdated one.
 //!
-//! `read.rs` serves reads on any node, `admin.rs` creates and removes directories, `space.rs` measures their space, and
+//! `read.rs` serves reads on any node, `admin.rs` creates and removes directories, `voter_space.rs` measures their space, and
 //! `sweep.rs` frees it. `deployment.rs` stores what the hosts of a Compose project run.
 
 mod admin;
@@ -19,8 +19,8 @@ mod deployment;
 pub(crate) mod fuzzing;
 mod read;
 mod schema;
-mod space;
 mod sweep;
+mod voter_space;
 
 use std::{
     collections::BTreeMap,
@@ -41,7 +41,7 @@ use rq_sync::lock;
 
 pub use self::catalog::DirectoryStatus;
 use self::{catalog::Catalog, schema::Row};
-pub(crate) use self::{space::has_space_to_lead, sweep::maintain};
+pub(crate) use self::{sweep::maintain, voter_space::has_space_to_lead};
 use crate::{
     Error, Level, Limits, Request, Route, TimedOutcome,
     replication::rpc::{
@@ -295,7 +295,7 @@ impl Directories {
     async fn execute(&self, statements: Vec<Statement>) -> CallResult<Option<Row>> {
         let Mounts { writes, state, .. } = &*self.mounts;
         match writes.admit() {
-            // Takeovers and deletions must work below the minimum of free space. `space.rs` bounds the growth.
+            // Takeovers and deletions must work below the minimum of free space. `voter_space.rs` bounds the growth.
             Err(Error::DiskFull { .. }) if !state.health.is_unwritable() => {}
             admitted => admitted?,
         }

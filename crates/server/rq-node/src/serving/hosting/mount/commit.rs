@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use crate::base::space::policy::Claim;
+use crate::base::free_space::policy::Claim;
 use rq_mount_protocol::{Commit, Outcome, Receipt, RejectionKind, commit_too_large};
 use rq_sql::messages::LoggedError;
 use rq_sqlite::{EntryId, PageCommit, PageRejection, Writer};

@@ -20,7 +20,7 @@ use tokio::{
 };
 
 use super::{CATCH_UP_TIMEOUT, Mounts, entry_id, position_of};
-use crate::{Error, base::space::policy::Claim, replication::rpc::forward::Route};
+use crate::{Error, base::free_space::policy::Claim, replication::rpc::forward::Route};
 
 /// A larger response is streamed.
 const MEMORY_BYTES_MAX: usize = 1 << 20;

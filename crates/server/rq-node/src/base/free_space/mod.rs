@@ -10,7 +10,7 @@
 //! | copies for backups and mounts | above the reserve; they are read from the live database instead |
 //! | loads, restore tests, the archive's files, uploads to this disk | above the reserve or the limit; they fail, or wait |
 //! | reads that keep the WAL | at the limit, if that WAL is what is missing |
-//! | writes that can enlarge the database | at the limit (`serving/write/space.rs`) |
+//! | writes that can enlarge the database | at the limit (`serving/write/disk_admission.rs`) |
 //! | new change records behind a long queue | at half of the limit; they leave a gap |
 //! | deletions, the steps of a shrink, a received snapshot | when they no longer fit |
 //!

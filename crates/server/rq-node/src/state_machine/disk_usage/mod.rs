@@ -1,4 +1,4 @@
-//! Makes the history give way to the claims that `base/space` admits, and accounts for the files.
+//! Makes the history give way to the claims that `base/free_space` admits, and accounts for the files.
 //!
 //! Temporary files must leave the reserve. In return, the applications of a cluster of directories
 //! are told the space that they would have without such files.
@@ -18,7 +18,7 @@ use rq_sync::lock;
 use tokio::time::Instant;
 
 use crate::{
-    base::space::{
+    base::free_space::{
         DiskGauge,
         policy::{Claim, SpaceShortage},
     },

@@ -1,7 +1,7 @@
 //! The space that the voters have for directories.
 //!
 //! Hosts are told what a majority of the voters has beyond their reserves, the leader among them. A fuller follower falls
-//! behind, and a fuller leader transfers leadership. Temporary files count as free (`state_machine/space.rs`).
+//! behind, and a fuller leader transfers leadership. Temporary files count as free (`state_machine/disk_usage`).
 //!
 //! A batch cannot fail once its host has accepted the writes, so the leader admits whatever follows from what it told the
 //! host. Only a directory that has taken more than [`GRACE_BYTES`] from the reserve must wait for space. That happens
@@ -14,7 +14,7 @@ use rq_mount_protocol::directory::OVERDRAFT_BYTES;
 use rq_sync::lock;
 use tokio::time::Instant;
 
-use crate::{Error, serving::hosting::mount::Mounts, state_machine::space::SpaceReport};
+use crate::{Error, serving::hosting::mount::Mounts, state_machine::disk_usage::SpaceReport};
 
 /// The part of the reserve for the WAL, a spare log segment and the overdrafts of hosts.
 const WORKING_BYTES: u64 = 96 << 20;

@@ -8,7 +8,7 @@
 //! then admits only work that frees space ([`SpaceUse`]), under the same budget.
 //!
 //! A cluster of directories has its own rules, because its batches must not fail
-//! (`hosting/directory/space.rs`).
+//! (`hosting/directory/voter_space.rs`).
 
 use std::{sync::Arc, time::Duration};
 
@@ -26,7 +26,7 @@ use crate::{
     base::{
         BaseLayer,
         command::{DiskAllowance, Work},
-        space::policy::{DELETION_BYTES_MIN, Disk, GROWTH_BYTES_MIN, bytes_for_vacuum},
+        free_space::policy::{DELETION_BYTES_MIN, Disk, GROWTH_BYTES_MIN, bytes_for_vacuum},
         voter_disks::DiskReport,
     },
     replication::ReplicationLayer,
