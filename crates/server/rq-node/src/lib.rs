@@ -22,8 +22,8 @@
 //! 4. `api/node/requests.rs`: [`AcceptedRequest::write_results`] writes it to the HTTP response.
 //!
 //! # The walk of a read
-//! 1. `api/node/requests.rs`: [`Node::run`] forwards weak and strong reads to the leader. Others run here, also on a
-//!    follower.
+//! 1. `api/node/requests.rs`: [`Node::run`] lets `serving/read/routing.rs` choose the node. Weak and strong reads are
+//!    forwarded to the leader. Others run here, also on a follower.
 //! 2. `serving/read/mod.rs` establishes the consistency level. A weak read needs this node to be the leader and to have applied
 //!    an entry of its term. A linearizable read waits for a round that many reads share (`serving/read/rounds.rs`). A sole
 //!    voter needs no round.

@@ -10,7 +10,7 @@ use rq_sql::{
 };
 use rq_sqlite::SessionState;
 
-use crate::Error;
+use crate::{Error, base::observe::metrics::Metrics};
 
 /// Statements to run, and how. [`RequestKind::Execute`] uses only `statements`, `transaction`, `timeout` and
 /// `session`.
@@ -92,6 +92,19 @@ impl Request {
     /// A read request at this consistency level.
     pub fn query(statements: Vec<Statement>, level: Level) -> Self {
         Self { statements, level, ..Self::default() }
+    }
+
+    /// Counts this request as one that this node runs.
+    pub(crate) fn count_in(&self, metrics: &Metrics) {
+        let (requests, transactions) = match self.kind {
+            RequestKind::Execute => (&metrics.executions, &metrics.execute_transactions),
+            RequestKind::Query => (&metrics.queries, &metrics.query_transactions),
+            RequestKind::Unified => (&metrics.requests, &metrics.request_transactions),
+        };
+        requests.add(1);
+        if self.transaction {
+            transactions.add(1);
+        }
     }
 }
 

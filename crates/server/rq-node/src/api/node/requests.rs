@@ -1,10 +1,10 @@
 //! The entry point for writes and reads: runs a request on this node (`write`, `read`) or on the leader (`forward`).
 
-use std::{fmt, ops::ControlFlow, sync::atomic::Ordering, time::Duration};
+use std::{fmt, sync::atomic::Ordering, time::Duration};
 
 use rq_api::error::Code;
 use rq_security::Permission;
-use rq_sql::{ErrorKind, Outcome, ResultSink, messages::NotAuthorized};
+use rq_sql::{ResultSink, messages::NotAuthorized};
 
 use crate::{
     ClientScope, Error, Level, LongRead, Member, Node, Request, RequestKind, RunningRead,
@@ -16,13 +16,12 @@ use crate::{
         request::{reads_pages, refuse_disallowed},
     },
     replication::rpc::{
-        client::unexpected,
+        client::decode_results,
         forward::{Attempt, Leader, Route},
-        message::{RpcRequest, RpcResponse, TaggedWrite},
+        message::{RpcRequest, TaggedWrite},
         statements::EncodedRequest,
     },
-    serving::read::{LongEntryPolicy, ROUND_TIMEOUT, ReadLocation, Reads},
-    state_machine::current_entry::LONG_ENTRY,
+    serving::read::{ROUND_TIMEOUT, Reads, routing::RoutedRequest},
 };
 
 /// A request that no longer depends on the leader. Only its own statements can still fail.
@@ -120,104 +119,6 @@ impl fmt::Debug for AcceptedRequest<'_> {
 }
 
 impl Inner {
-    /// Accepts a read that this node can serve without forwarding it. Hands any other request back, unchecked: it goes
-    /// to the leader, where [`Self::run_here`] takes it, even if that is this node.
-    async fn try_read(
-        &self,
-        mut request: Request,
-        route: &Route,
-    ) -> Result<ControlFlow<AcceptedRequest<'_>, Request>, Error> {
-        match request.kind {
-            RequestKind::Query => {
-                refuse_disallowed(&request.statements)?;
-                request.level = self.serving.reads.resolve(request.level);
-                // With `redirect` the client is sent to the leader, although a follower could serve this read.
-                if request.level == Level::Linearizable
-                    && !route.forward
-                    && !self.replication.consensus.leads()
-                {
-                    return Err(self.replication.consensus.not_leader(&self.base.identity));
-                }
-            }
-            RequestKind::Unified if !self.replication.consensus.leads() => {
-                refuse_disallowed(&request.statements)?;
-                let only_reads;
-                (only_reads, request) = self.serving.reads.are_all_reads(request).await?;
-                match request.level {
-                    Level::None if only_reads => {}
-                    Level::Linearizable if only_reads && route.forward => {}
-                    // For compatibility: rqlite serves `auto` from any node's own data here.
-                    Level::Auto if only_reads => {
-                        (request.level, request.freshness) = (Level::None, None);
-                    }
-                    _ => return Ok(ControlFlow::Continue(request)),
-                }
-            }
-            // During a long entry, even the leader may have to forward a read.
-            RequestKind::Unified
-                if request.level == Level::Linearizable
-                    && self.state.progress.entry_running_for(LONG_ENTRY).is_some() =>
-            {
-                refuse_disallowed(&request.statements)?;
-                let only_reads;
-                (only_reads, request) = self.serving.reads.are_all_reads(request).await?;
-                if !only_reads {
-                    return Ok(ControlFlow::Continue(request));
-                }
-            }
-            RequestKind::Unified | RequestKind::Execute => {
-                return Ok(ControlFlow::Continue(request));
-            }
-        }
-        if self.must_forward(request.level)? {
-            return Ok(ControlFlow::Continue(request));
-        }
-        self.count(&request);
-        let policy =
-            if route.forward { LongEntryPolicy::PassOrRedirect } else { LongEntryPolicy::Pass };
-        let established = match self.serving.reads.locate(&request, route.timeout, policy).await {
-            Ok(ReadLocation::Here(served)) => Ok(served),
-            // The other member may fail, so the read also keeps waiting for this node.
-            Ok(ReadLocation::Elsewhere(member)) => tokio::select! {
-                biased;
-                Some(accepted) = Box::pin(self.read_on(&member, &request, route)) => {
-                    return Ok(ControlFlow::Break(accepted));
-                }
-                served = Box::pin(self.serving.reads.establish(&request, route.timeout)) => served,
-            },
-            Err(error) => Err(error),
-        };
-        match established {
-            Ok(served) => Ok(ControlFlow::Break(AcceptedRequest {
-                served,
-                stage: Stage::ToRead(&self.serving.reads, request),
-            })),
-            // The read needs the leader, and this node is not (or no longer) the leader.
-            Err(error) if self.serving.reads.should_forward(&request, &error) => {
-                Ok(ControlFlow::Continue(request))
-            }
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Runs a read on a member that has finished a long entry; `None` if the read must run here.
-    async fn read_on(
-        &self,
-        member: &Member,
-        read: &Request,
-        route: &Route,
-    ) -> Option<AcceptedRequest<'_>> {
-        let read = Request { kind: RequestKind::Query, ..read.clone() };
-        let attempt = self.replication.router.attempt(route);
-        let accepted = self.forward(&read, None, member, &attempt).await.ok()?;
-        // This node may be able to stream a result that is too large to be forwarded.
-        let is_too_large = |result: &TimedOutcome| matches!(&result.outcome, Outcome::Error(error) if error.kind == ErrorKind::ResultTooLarge);
-        match &accepted.stage {
-            Stage::Done(results) if results.iter().any(is_too_large) => None,
-            _ => Some(accepted),
-        }
-    }
-
     /// Runs a request on this node and never forwards it. If it fails because this node is not the leader, nothing was
     /// done. See [`Reads::establish`] for `wait_timeout`.
     /// If the request writes, `tag` goes into the log with it.
@@ -229,7 +130,7 @@ impl Inner {
     ) -> Result<AcceptedRequest<'_>, Error> {
         self.state.health.check_open()?;
         refuse_disallowed(&request.statements)?;
-        self.count(&request);
+        request.count_in(&self.base.metrics);
         let (only_reads, request) = match request.kind {
             RequestKind::Execute => (false, request),
             RequestKind::Query => (true, request),
@@ -250,23 +151,6 @@ impl Inner {
         let proposed =
             proposed.map_err(|error| self.serving.transactions.explain_timeout(error))?;
         Ok(AcceptedRequest::from_write(proposed.outcome.results, proposed.index, None))
-    }
-
-    /// Whether this node's own data cannot serve a read at `level`, as while the node joins.
-    ///
-    /// # Errors
-    /// The node has neither data nor another member to ask.
-    fn must_forward(&self, level: Level) -> Result<bool, Error> {
-        if level == Level::Linearizable && self.serving.reads.depends_on_copies() {
-            return Ok(true);
-        }
-
-        let consensus = &self.replication.consensus;
-        let is_joining = self.state.health.lacks_initial_database() && !consensus.leads();
-        if level == Level::None || !is_joining {
-            return Ok(false);
-        }
-        if consensus.is_alone() { Err(consensus.not_leader(&self.base.identity)) } else { Ok(true) }
     }
 
     /// Runs a request wherever the leader is. Tries again as long as it was certainly not done, and there is time.
@@ -320,6 +204,11 @@ impl Inner {
         leader: &Member,
         attempt: &Attempt<'_>,
     ) -> Result<AcceptedRequest<'_>, Error> {
+        if request.kind == RequestKind::Query {
+            let (results, served) = self.serving.reads.forward(request, leader, attempt).await?;
+            return Ok(AcceptedRequest { served, stage: Stage::Done(results) });
+        }
+
         self.base.memory.check_forwardable(&request.statements)?;
         let encoded = EncodedRequest::new(request);
         let unified = request.kind == RequestKind::Unified;
@@ -328,24 +217,10 @@ impl Inner {
             None => encoded.into(),
         };
         let call = self.replication.router.call_leader(leader, operation, attempt);
-        let response = if request.kind == RequestKind::Query {
-            // A read may be repeated, so it does not wait for a leader that has been replaced.
-            self.replication
-                .router
-                .unless_replaced(self.base.options.leader_response_timeout(), call)
-                .await?
-        } else {
-            let slot = self.replication.router.write_slots.acquire(attempt.time_left()).await;
-            let _slot = slot.map_err(|error| self.serving.transactions.explain_timeout(error))?;
-            call.await?
-        };
-        let RpcResponse::Results(results) = response else {
-            return Err(unexpected(&leader.raft_addr, &response));
-        };
-        let (results, level, index) = results.into_parts().map_err(|reason| {
-            Error::OutcomeUnknown(format!("{}: malformed response: {reason}", leader.raft_addr))
-        })?;
-        let served = ServiceReport { level, index, served_by: Some(leader.raft_addr.clone()) };
+
+        let slot = self.replication.router.write_slots.acquire(attempt.time_left()).await;
+        let _slot = slot.map_err(|error| self.serving.transactions.explain_timeout(error))?;
+        let (results, served) = decode_results(&leader.raft_addr, call.await?)?;
         Ok(AcceptedRequest { served, stage: Stage::Done(results) })
     }
 
@@ -357,19 +232,6 @@ impl Inner {
                 NotAuthorized("sqlite_dbpage needs the permission backup").to_string(),
             )),
             result => result,
-        }
-    }
-
-    fn count(&self, request: &Request) {
-        let metrics = &self.base.metrics;
-        let (requests, transactions) = match request.kind {
-            RequestKind::Execute => (&metrics.executions, &metrics.execute_transactions),
-            RequestKind::Query => (&metrics.queries, &metrics.query_transactions),
-            RequestKind::Unified => (&metrics.requests, &metrics.request_transactions),
-        };
-        requests.add(1);
-        if request.transaction {
-            transactions.add(1);
         }
     }
 }
@@ -397,9 +259,15 @@ impl Node {
         if request.statements.iter().any(|statement| reads_pages(&statement.sql, request.kind)) {
             Box::pin(inner.permit_pages(route)).await?;
         }
-        let request = match inner.try_read(request, route).await? {
-            ControlFlow::Break(accepted) => return Ok(accepted),
-            ControlFlow::Continue(request) => request,
+        let reads = &inner.serving.reads;
+        let request = match reads.try_read(request, route).await? {
+            RoutedRequest::ReadHere(read, served) => {
+                return Ok(AcceptedRequest { served, stage: Stage::ToRead(reads, read) });
+            }
+            RoutedRequest::ReadElsewhere(results, served) => {
+                return Ok(AcceptedRequest { served, stage: Stage::Done(results) });
+            }
+            RoutedRequest::ToLeader(request) => request,
         };
         let (memory, consensus) = (&inner.base.memory, &inner.replication.consensus);
         let bytes = decoded_bytes(&request.statements);

@@ -8,7 +8,7 @@ use rq_text::peer::PeerErrorKind;
 use rq_transport::{Call, CallError, IdentityProbe, Lane, Network, guess::Occupant};
 
 use super::message::{Envelope, Metadata, RpcRequest, RpcResponse};
-use crate::{Error, base::identity::LocalIdentity};
+use crate::{Error, ServiceReport, TimedOutcome, base::identity::LocalIdentity};
 
 /// The timeout for resolving another node's host name. It is shorter than the timeout of the join request that causes
 /// it.
@@ -114,6 +114,20 @@ pub(crate) fn identity_probe(raft_ids: Vec<u64>) -> Option<IdentityProbe> {
         _ => Occupant::Stranger,
     };
     Some(IdentityProbe { request, identify: Box::new(identify) })
+}
+
+/// Decodes the response of the node at `address` to a forwarded request.
+pub(crate) fn decode_results(
+    address: &str,
+    response: RpcResponse,
+) -> Result<(Vec<TimedOutcome>, ServiceReport), Error> {
+    let RpcResponse::Results(results) = response else {
+        return Err(unexpected(address, &response));
+    };
+    let (results, level, index) = results.into_parts().map_err(|reason| {
+        Error::OutcomeUnknown(format!("{address}: malformed response: {reason}"))
+    })?;
+    Ok((results, ServiceReport { level, index, served_by: Some(address.to_owned()) }))
 }
 
 /// The error for a response of the wrong type.

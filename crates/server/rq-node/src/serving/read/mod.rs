@@ -1,4 +1,5 @@
-//! Reads: first the consistency level is established, then the query runs on a reader connection.
+//! Reads: first the node is chosen (`routing`), then the consistency level is established, and then
+//! the query runs on a reader connection.
 //!
 //! | level | what must hold before the query runs |
 //! |---|---|
@@ -23,6 +24,7 @@ pub(crate) mod gather;
 pub(crate) mod long;
 pub(crate) mod passing;
 pub(crate) mod rounds;
+pub(crate) mod routing;
 pub(crate) mod running;
 pub(crate) mod snapshot;
 
@@ -427,29 +429,6 @@ impl Reads {
         let (deadline, cancel) = (self.deadline(&read), CancelFlag::new());
         let _listing = self.running.add(&read, &cancel);
         Ok(LongRead { readers, read, deadline, cancel, shapes, _listing })
-    }
-
-    /// Whether to forward a read that failed here to the leader. Not a linearizable read if there is no leader: it has
-    /// already waited for one as long as allowed.
-    pub(crate) fn should_forward(&self, read: &Request, error: &Error) -> bool {
-        let waited_for_leader =
-            read.level == Level::Linearizable && self.replication.consensus.leader().is_none();
-        error.leader_is_elsewhere() && !waited_for_leader
-    }
-
-    /// Whether this node gets the effects of SQL by copying databases, so that the leader serves a fresh read sooner.
-    pub(crate) fn depends_on_copies(&self) -> bool {
-        self.state.health.awaits_copy()
-            || self.replication.consensus.leader_differs_from(self.base.environment.sqlite())
-    }
-
-    /// Replaces level `auto`: weak on a voter, none on a read replica or a node that is not a member.
-    pub(crate) fn resolve(&self, level: Level) -> Level {
-        match level {
-            Level::Auto if self.replication.consensus.view().voter => Level::Weak,
-            Level::Auto => Level::None,
-            other => other,
-        }
     }
 
     /// See [`crate::Node::sync`].

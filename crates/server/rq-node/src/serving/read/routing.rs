@@ -1,0 +1,191 @@
+//! Decides which node serves a read: this one, the leader, or a member that has finished a long
+//! entry.
+
+use rq_sql::{ErrorKind, Outcome};
+
+use super::{LongEntryPolicy, ReadLocation, Reads};
+use crate::{
+    Error, Level, Member, Request, RequestKind, ServiceReport, TimedOutcome,
+    base::request::refuse_disallowed,
+    replication::rpc::{
+        client::decode_results,
+        forward::{Attempt, Route},
+        statements::EncodedRequest,
+    },
+    state_machine::current_entry::LONG_ENTRY,
+};
+
+/// What [`Reads::try_read`] has done with a request.
+pub(crate) enum RoutedRequest {
+    /// The read meets its consistency level on this node, and has not run yet.
+    ReadHere(Request, ServiceReport),
+    /// Another member has run the read.
+    ReadElsewhere(Vec<TimedOutcome>, ServiceReport),
+    /// The request goes to the leader, even if that is this node. The leader checks the request.
+    ToLeader(Request),
+}
+
+impl Reads {
+    /// Accepts a read that does not have to go to the leader. Hands any other request back.
+    pub(crate) async fn try_read(
+        &self,
+        mut request: Request,
+        route: &Route,
+    ) -> Result<RoutedRequest, Error> {
+        // Find out whether the request only reads, unless the leader will do that anyway.
+        let consensus = &self.replication.consensus;
+        let is_unified_on_follower = request.kind == RequestKind::Unified && !consensus.leads();
+        if !is_unified_on_follower && self.skips_routing(&request) {
+            return Ok(RoutedRequest::ToLeader(request));
+        }
+        refuse_disallowed(&request.statements)?;
+        if request.kind == RequestKind::Unified {
+            let only_reads;
+            (only_reads, request) = self.are_all_reads(request).await?;
+            if !only_reads {
+                return Ok(RoutedRequest::ToLeader(request));
+            }
+        }
+
+        // Decide whether this node may serve the level.
+        if request.kind == RequestKind::Query {
+            request.level = self.resolve(request.level);
+        } else if request.level == Level::Auto {
+            // For compatibility: rqlite serves `auto` from any node's own data here.
+            request.level = Level::None;
+            request.freshness = None;
+        }
+        if is_unified_on_follower {
+            let is_local = request.level == Level::None
+                || (request.level == Level::Linearizable && route.forward);
+            if !is_local {
+                return Ok(RoutedRequest::ToLeader(request));
+            }
+        } else if request.kind == RequestKind::Query
+            && request.level == Level::Linearizable
+            && !route.forward
+            && !consensus.leads()
+        {
+            // With `redirect` the client is sent to the leader, although a follower could serve
+            // this read.
+            return Err(consensus.not_leader(&self.base.identity));
+        }
+        if self.must_forward(request.level)? {
+            return Ok(RoutedRequest::ToLeader(request));
+        }
+
+        // Establish the level.
+        request.count_in(&self.base.metrics);
+        let policy =
+            if route.forward { LongEntryPolicy::PassOrRedirect } else { LongEntryPolicy::Pass };
+        let established = match self.locate(&request, route.timeout, policy).await {
+            Ok(ReadLocation::Here(served)) => Ok(served),
+            // The other member may fail, so the read also keeps waiting for this node.
+            Ok(ReadLocation::Elsewhere(member)) => tokio::select! {
+                biased;
+                Some(routed) = Box::pin(self.read_on(&member, &request, route)) => return Ok(routed),
+                served = Box::pin(self.establish(&request, route.timeout)) => served,
+            },
+            Err(error) => Err(error),
+        };
+        match established {
+            Ok(served) => Ok(RoutedRequest::ReadHere(request, served)),
+            // The read needs the leader, and this node is not (or no longer) the leader.
+            Err(error) if self.should_forward(&request, &error) => {
+                Ok(RoutedRequest::ToLeader(request))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Sends a query to another member, and returns that member's results.
+    pub(crate) async fn forward(
+        &self,
+        read: &Request,
+        member: &Member,
+        attempt: &Attempt<'_>,
+    ) -> Result<(Vec<TimedOutcome>, ServiceReport), Error> {
+        self.base.memory.check_forwardable(&read.statements)?;
+        let router = &self.replication.router;
+        let call = router.call_leader(member, EncodedRequest::new(read).into(), attempt);
+
+        // A read may be repeated, so it does not wait for a leader that has been replaced.
+        let timeout = self.base.options.leader_response_timeout();
+        decode_results(&member.raft_addr, router.unless_replaced(timeout, call).await?)
+    }
+
+    /// Whether a request goes to the leader unclassified. A unified request does if this node is
+    /// the leader, except during a long entry, when even the leader may have to forward a read.
+    fn skips_routing(&self, request: &Request) -> bool {
+        match request.kind {
+            RequestKind::Execute => true,
+            RequestKind::Query => false,
+            RequestKind::Unified => {
+                request.level != Level::Linearizable
+                    || self.state.progress.entry_running_for(LONG_ENTRY).is_none()
+            }
+        }
+    }
+
+    /// Whether this node's own data cannot serve a read at `level`, as while the node joins.
+    ///
+    /// # Errors
+    /// The node has neither data nor another member to ask.
+    fn must_forward(&self, level: Level) -> Result<bool, Error> {
+        if level == Level::Linearizable && self.depends_on_copies() {
+            return Ok(true);
+        }
+
+        let consensus = &self.replication.consensus;
+        let is_joining = self.state.health.lacks_initial_database() && !consensus.leads();
+        if level == Level::None || !is_joining {
+            return Ok(false);
+        }
+        if consensus.is_alone() { Err(consensus.not_leader(&self.base.identity)) } else { Ok(true) }
+    }
+
+    /// Runs a read on a member that has finished a long entry; `None` if the read must run here.
+    async fn read_on(
+        &self,
+        member: &Member,
+        read: &Request,
+        route: &Route,
+    ) -> Option<RoutedRequest> {
+        let read = Request { kind: RequestKind::Query, ..read.clone() };
+        let attempt = self.replication.router.attempt(route);
+        let (results, served) = self.forward(&read, member, &attempt).await.ok()?;
+
+        // This node may be able to stream a result that is too large to be forwarded.
+        let is_too_large = |result: &TimedOutcome| match &result.outcome {
+            Outcome::Error(error) => error.kind == ErrorKind::ResultTooLarge,
+            Outcome::Empty | Outcome::Done { .. } | Outcome::Rows(_) => false,
+        };
+        if results.iter().any(is_too_large) {
+            return None;
+        }
+        Some(RoutedRequest::ReadElsewhere(results, served))
+    }
+
+    /// Whether to forward a read that failed here to the leader. Not a linearizable read if there is no leader: it has
+    /// already waited for one as long as allowed.
+    fn should_forward(&self, read: &Request, error: &Error) -> bool {
+        let waited_for_leader =
+            read.level == Level::Linearizable && self.replication.consensus.leader().is_none();
+        error.leader_is_elsewhere() && !waited_for_leader
+    }
+
+    /// Whether this node gets the effects of SQL by copying databases, so that the leader serves a fresh read sooner.
+    fn depends_on_copies(&self) -> bool {
+        self.state.health.awaits_copy()
+            || self.replication.consensus.leader_differs_from(self.base.environment.sqlite())
+    }
+
+    /// Replaces level `auto`: weak on a voter, none on a read replica or a node that is not a member.
+    fn resolve(&self, level: Level) -> Level {
+        match level {
+            Level::Auto if self.replication.consensus.view().voter => Level::Weak,
+            Level::Auto => Level::None,
+            other => other,
+        }
+    }
+}
