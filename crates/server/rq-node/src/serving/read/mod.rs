@@ -7,7 +7,7 @@
 //! | weak | this node believes it leads, and has applied an entry of its own term or may pass a long one |
 //! | linearizable | this node has applied everything up to a read index (see below) |
 //! | strong | an entry written for this purpose has gone through the log; all waiting reads share it. As linearizable while a transaction holds the write lock |
-//! | auto | as weak on a voter |
+//! | auto | as weak on a voter, and as none elsewhere; see `routing` for the exception |
 //!
 //! The read index comes from the leader, which first confirms by a quorum that it is still the leader
 //! (`Router::read_index`). Other nodes ask the leader for it. All reads waiting on a node share one such round
@@ -193,6 +193,7 @@ impl Reads {
             Level::None => {
                 self.check_freshness(read)?;
             }
+            // Only the leader sees `auto`, in a request that was not routed as a read.
             Level::Weak | Level::Auto => {
                 served.level = Level::Weak;
                 if !self.replication.consensus.leads_unchallenged().await {

@@ -48,13 +48,7 @@ impl Reads {
         }
 
         // Decide whether this node may serve the level.
-        if request.kind == RequestKind::Query {
-            request.level = self.resolve(request.level);
-        } else if request.level == Level::Auto {
-            // For compatibility: rqlite serves `auto` from any node's own data here.
-            request.level = Level::None;
-            request.freshness = None;
-        }
+        self.resolve_auto(&mut request);
         if is_unified_on_follower {
             let is_local = request.level == Level::None
                 || (request.level == Level::Linearizable && route.forward);
@@ -127,6 +121,25 @@ impl Reads {
         }
     }
 
+    /// Replaces the level `auto` of a read by the level that applies on this node.
+    ///
+    /// A request that reaches the leader unresolved is served as `weak`, as on any voter.
+    fn resolve_auto(&self, read: &mut Request) {
+        if read.level != Level::Auto {
+            return;
+        }
+
+        if read.kind == RequestKind::Unified {
+            // Only a follower gets here. rqlite serves such a request from the follower's own data.
+            read.level = Level::None;
+            read.freshness = None;
+        } else if self.replication.consensus.view().voter {
+            read.level = Level::Weak;
+        } else {
+            read.level = Level::None;
+        }
+    }
+
     /// Whether this node's own data cannot serve a read at `level`, as while the node joins.
     ///
     /// # Errors
@@ -178,14 +191,5 @@ impl Reads {
     fn depends_on_copies(&self) -> bool {
         self.state.health.awaits_copy()
             || self.replication.consensus.leader_differs_from(self.base.environment.sqlite())
-    }
-
-    /// Replaces level `auto`: weak on a voter, none on a read replica or a node that is not a member.
-    fn resolve(&self, level: Level) -> Level {
-        match level {
-            Level::Auto if self.replication.consensus.view().voter => Level::Weak,
-            Level::Auto => Level::None,
-            other => other,
-        }
     }
 }
