@@ -13,7 +13,8 @@ use rq_security::{AccessDecision, Permission};
 use rq_sql::RowChange;
 
 use crate::server::{
-    error, outgoing,
+    error,
+    outgoing::{self, StreamWriter},
     respond::{Reply, ServedBy, StreamedBody},
     service::HttpCall,
 };
@@ -27,12 +28,76 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of concurrent change streams. Each occupies one of the runtime's blocking threads.
 pub const CHANGE_STREAMS_MAX: usize = 1024;
 
+/// How the lines of a stream are framed.
+#[derive(Clone, Copy)]
+enum Framing {
+    /// One JSON document per line.
+    Lines,
+    /// Server-sent events, whose IDs are log indexes.
+    Events,
+}
+
+impl Framing {
+    /// The framing that the client accepts.
+    fn requested_by(call: &HttpCall<'_>) -> Self {
+        let accept = call.head.headers.get(ACCEPT).and_then(|value| value.to_str().ok());
+        if accept.is_some_and(|accept| accept.contains(EVENTS)) {
+            Self::Events
+        } else {
+            Self::Lines
+        }
+    }
+
+    fn content_type(self) -> &'static str {
+        match self {
+            Self::Lines => LINES,
+            Self::Events => EVENTS,
+        }
+    }
+
+    /// Bytes that a client ignores, and that keep its connection open.
+    fn keep_alive(self) -> &'static [u8] {
+        match self {
+            Self::Lines => b"\n",
+            Self::Events => b":\n\n",
+        }
+    }
+
+    /// Writes the line of the entry `index`.
+    fn write(self, outlet: &mut StreamWriter, index: u64, mut line: Vec<u8>) -> io::Result<()> {
+        match self {
+            Self::Lines => {
+                line.push(b'\n');
+                outlet.write_all(&line)
+            }
+            Self::Events => {
+                write!(outlet, "id: {index}\ndata: ")?;
+                outlet.write_all(&line)?;
+                outlet.write_all(b"\n\n")
+            }
+        }
+    }
+}
+
+/// The change stream of one client.
+struct ChangeStream {
+    node: Node,
+    subscription: Subscription,
+    /// The tables whose changes the client wants. Empty means all tables.
+    tables: Vec<String>,
+    framing: Framing,
+    /// The longest time without any output. After that time, a keep-alive is sent.
+    pause_max: Duration,
+}
+
 /// Starts a change stream.
 pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     let node = match call.service.node() {
         Ok(node) => node,
         Err(error) => return error::text_reply(call, &error, ""),
     };
+
+    // The stream can begin only at an entry that this node has applied.
     let since = match since(call) {
         Ok(since) => since,
         Err(message) => return error::bad_request(&message),
@@ -45,30 +110,35 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
              Without \"since\" the stream begins now"
         ));
     }
+
     let Ok(permit) = Arc::clone(&call.service.followers).try_acquire_owned() else {
         return error::overloaded(&format!(
             "{CHANGE_STREAMS_MAX} change streams are already open on this node: use another node"
         ));
     };
-    let accept = call.head.headers.get(ACCEPT).and_then(|value| value.to_str().ok());
-    let is_event_stream = accept.is_some_and(|accept| accept.contains(EVENTS));
-    let (subscription, tables) =
-        (node.stream_changes(since.map_or(Start::Now, Start::After)), call.params.tables.clone());
-    let write_timeout = call.service.limits().request_time_max;
-    let pause_max = call.service.limits().stream_pause_max;
-    let (node, users, caller) =
-        (node.clone(), Arc::clone(call.service.users()), call.credentials());
+    let framing = Framing::requested_by(call);
+    let changes = ChangeStream {
+        node: node.clone(),
+        subscription: node.stream_changes(since.map_or(Start::Now, Start::After)),
+        tables: call.params.tables.clone(),
+        framing,
+        pause_max: call.service.limits().stream_pause_max,
+    };
+
+    // The users may change while the stream is open.
+    let users = Arc::clone(call.service.users());
+    let caller = call.credentials();
     let is_allowed =
         move || users.check(caller.as_ref(), Permission::Query) != AccessDecision::Deny;
+
+    let write_timeout = call.service.limits().request_time_max;
     let stream = outgoing::start("change stream", None, write_timeout, move |outlet| {
         let _permit = permit;
-        write_stream(&node, is_allowed, subscription, &tables, is_event_stream, pause_max, outlet)
-            .map(|()| HeaderMap::new())
+        changes.write(outlet, is_allowed).map(|()| HeaderMap::new())
     });
-    let streamed = StreamedBody::new(stream);
     Reply {
-        content_type: Some(if is_event_stream { EVENTS } else { LINES }),
-        streamed: Some(streamed),
+        content_type: Some(framing.content_type()),
+        streamed: Some(StreamedBody::new(stream)),
         ..Reply::empty(StatusCode::OK).served(ServedBy::ThisNode)
     }
 }
@@ -81,82 +151,70 @@ fn since(call: &HttpCall<'_>) -> Result<Option<u64>, String> {
     text.parse().map(Some).map_err(wrong)
 }
 
-/// Writes until the client hangs up or loses its permission, or the node stops or is cut off from its cluster.
-fn write_stream(
-    node: &Node,
-    is_allowed: impl Fn() -> bool,
-    mut subscription: Subscription,
-    tables: &[String],
-    is_event_stream: bool,
-    pause_max: Duration,
-    outlet: &mut outgoing::StreamWriter,
-) -> io::Result<()> {
-    let is_wanted = |change: &RowChange| {
-        tables.is_empty()
-            || tables.iter().any(|table| table.eq_ignore_ascii_case(&change.table.name))
-    };
-    // The client learns at once that the stream has begun.
-    let mut recorded = None;
-    let (mut sent, mut was_ready) = (Instant::now(), true);
-    while is_allowed() {
-        let mut line = Vec::new();
-        let index = match recorded {
-            Some(Recorded::Entry { index, clock_ms, mut changes }) => {
-                changes.retain(is_wanted);
-                if !changes.is_empty() {
-                    changes::write_entry(&mut line, index, clock_ms, &changes, false);
-                }
-                Some(index)
-            }
-            Some(Recorded::Gap { index, reason }) => {
-                changes::write_gap(&mut line, index, &reason);
-                Some(index)
-            }
-            None => None,
-        };
-        // An entry shows that the node is in contact with the leader.
-        was_ready |= index.is_some();
-        let mut is_sent = true;
-        match index {
-            Some(index) if !line.is_empty() && is_event_stream => {
-                write!(outlet, "id: {index}\ndata: ")?;
-                outlet.write_all(&line)?;
-                outlet.write_all(b"\n\n")?;
-            }
-            Some(_) if !line.is_empty() => {
-                line.push(b'\n');
-                outlet.write_all(&line)?;
-            }
-            // The entry changed only other tables, and no keep-alive is due.
-            Some(_) if sent.elapsed() < pause_max => is_sent = false,
-            _ => {
+impl ChangeStream {
+    /// Writes until the client hangs up or loses its permission, or the node stops or is cut off
+    /// from its cluster.
+    fn write(mut self, outlet: &mut StreamWriter, is_allowed: impl Fn() -> bool) -> io::Result<()> {
+        // The first round has no entry, so it sends a keep-alive. From that, the client learns at
+        // once that the stream has begun.
+        let mut recorded = None;
+        let mut last_sent = Instant::now();
+        let mut was_ready = true;
+        while is_allowed() {
+            // An entry shows that the node is in contact with the leader.
+            let has_entry = recorded.is_some();
+            was_ready |= has_entry;
+
+            // The line is freed here, before the subscription releases the entry's reservation.
+            if let Some((index, line)) = recorded.and_then(|recorded| self.encode(recorded)) {
+                self.framing.write(outlet, index, line)?;
+                last_sent = Instant::now();
+            } else if !has_entry || last_sent.elapsed() >= self.pause_max {
                 // End only if the node is not ready twice in a row: once may be an election.
-                let is_ready = node.is_ready();
+                let is_ready = self.node.is_ready();
                 if !is_ready && !was_ready {
                     return Ok(());
                 }
                 was_ready = is_ready;
-                outlet.write_all(if is_event_stream { b":\n\n" } else { b"\n" })?;
+                outlet.write_all(self.framing.keep_alive())?;
                 outlet.flush()?;
+                last_sent = Instant::now();
             }
-        }
-        // The next call releases the reservation for this entry.
-        drop(line);
-        if is_sent {
-            sent = Instant::now();
-        }
-        recorded = match subscription.next(Duration::ZERO) {
-            Ok(Some(next)) => Some(next),
-            // Caught up: flush, then wait for more.
-            Ok(None) => {
+
+            // If the stream has caught up, flush it, and wait until the next keep-alive is due.
+            let mut next = self.subscription.next(Duration::ZERO);
+            if matches!(next, Ok(None)) {
                 outlet.flush()?;
-                match subscription.next(pause_max.saturating_sub(sent.elapsed())) {
-                    Ok(next) => next,
-                    Err(_) => return Ok(()),
-                }
+                next = self.subscription.next(self.pause_max.saturating_sub(last_sent.elapsed()));
             }
-            Err(_) => return Ok(()),
-        };
+            let Ok(next) = next else { return Ok(()) };
+            recorded = next;
+        }
+        Ok(())
     }
-    Ok(())
+
+    /// The index and the line of an entry or a gap; `None` if the entry has changed no table that
+    /// the client wants.
+    fn encode(&self, recorded: Recorded) -> Option<(u64, Vec<u8>)> {
+        let mut line = Vec::new();
+        match recorded {
+            Recorded::Entry { index, clock_ms, mut changes } => {
+                changes.retain(|change| self.is_wanted(change));
+                if changes.is_empty() {
+                    return None;
+                }
+                changes::write_entry(&mut line, index, clock_ms, &changes, false);
+                Some((index, line))
+            }
+            Recorded::Gap { index, reason } => {
+                changes::write_gap(&mut line, index, &reason);
+                Some((index, line))
+            }
+        }
+    }
+
+    fn is_wanted(&self, change: &RowChange) -> bool {
+        self.tables.is_empty()
+            || self.tables.iter().any(|table| table.eq_ignore_ascii_case(&change.table.name))
+    }
 }
