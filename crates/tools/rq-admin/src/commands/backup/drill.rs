@@ -7,6 +7,7 @@ use rq_api::{
     params::Params,
     results::{Cell, StatementResult},
 };
+use rq_blob::encryption::Identities;
 use rq_client::{Client, Statement, Upload};
 use rq_rows::script::Script;
 use rq_sql::split::{HiddenLineDetector, statements};
@@ -28,12 +29,12 @@ use crate::{
         catalog::{self, TestResult},
         input::BackupInput,
         inspector::Kind,
-        integrity::{check_integrity, lack_of_resources},
+        integrity::{VerifiedBackup, check_integrity, lack_of_resources},
         schema_check::warn_about_schema,
         temporary_node::{TemporaryNode, find_rqd},
     },
     cli::BackupDrill,
-    commands::restore::source::RestoreSource,
+    commands::restore::source::{FetchedDatabase, RestoreSource},
     counted,
 };
 
@@ -47,13 +48,32 @@ struct Check {
     sql: String,
 }
 
+/// A backup or a restore point that is ready to be loaded.
+struct OpenedSource {
+    /// The name of the source in messages.
+    name: String,
+    input: BackupInput,
+    /// The temporary files that `input` may read. They are removed on drop.
+    files: TemporaryFiles,
+}
+
+/// Owns the local copy of a source, if one was made.
+#[derive(Default)]
+struct TemporaryFiles {
+    _point: Option<FetchedDatabase>,
+    _backup: Option<VerifiedBackup>,
+}
+
 /// `backup drill`.
 pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), Failure> {
-    let checks = args.check.as_deref().map_or_else(|| Ok(Vec::new()), read_checks)?;
+    // Reject wrong arguments before anything is downloaded.
+    let checks = match &args.check {
+        Some(path) => read_checks(path)?,
+        None => Vec::new(),
+    };
     let rqd = find_rqd(args.rqd.as_deref())?;
-    let (examined, fetched);
     let identities = context.identities()?;
-    let open = |database: &Path| BackupInput::examine(database, None, || Ok(identities.clone()));
+
     let chosen = RestoreSource::choose(context, &args.source, args.at.as_ref(), false).await?;
     let (file, age) = match &chosen {
         RestoreSource::Point(point) => (None, BackupAge::since(point.time())),
@@ -64,39 +84,13 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
             (file, age)
         }
     };
-    let (name, source) = match chosen {
-        RestoreSource::Point(_) => {
-            fetched = chosen.fetch(context).await?;
-            check_integrity(&fetched.path, context.progress()).await?;
-            let source = open(&fetched.path)?;
-            warn_if_empty(&fetched.name, &source);
-            (fetched.name.clone(), source)
-        }
-        // Only the node has the extensions that a complete check, or running a SQL dump, may need.
-        RestoreSource::Backup(backup) if args.extensions_path.is_some() => {
-            let source = backup.open(context).await?;
-            warn_if_empty(&source.name, &source);
-            (source.name.clone(), source)
-        }
-        RestoreSource::Backup(backup) => {
-            let file = backup.file().await?;
-            examined = examine_for_damage(context, &file).await?;
-            (file.path, open(&examined.database)?)
-        }
-    };
-    let asking = async {
-        let flags: Vec<_> =
-            args.extensions_path.iter().flat_map(|paths| ["-extensions-path", paths]).collect();
-        let node = TemporaryNode::start(&rqd, &flags).await?;
-        load_into(context, &node.client, source).await?;
-        let mut responses = Vec::new();
-        for check in &checks {
-            responses.push(run_check(&node.client, check).await?);
-        }
-        Ok(responses)
-    };
+    let OpenedSource { name, input, files: _files } =
+        open_source(context, args, chosen, &identities).await?;
+
     interruption::set_remainder("the temporary node was removed; the backup was not checked");
-    let responses: Result<_, Failure> = asking.await;
+    let responses = restore_and_check(context, args, &rqd, input, &checks).await;
+
+    // Record the verdict beside the backup, also if the drill has failed.
     let result = match &responses {
         Ok(reasons) if reasons.iter().all(Option::is_none) => Some(TestResult::Passed),
         Ok(_) | Err(Failure { exit: Exit::Invalid, .. }) => Some(TestResult::DrillFailed),
@@ -106,8 +100,66 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
     if let Some((file, result)) = file.zip(result) {
         record(context, &file, result).await;
     }
+
     report(context, &name, age, &checks, &responses?)?;
     age.check(&name, args.fail_older_than)
+}
+
+/// Opens the source, after checking its integrity where this process can do that.
+async fn open_source(
+    context: &Context,
+    args: &BackupDrill,
+    chosen: RestoreSource,
+    identities: &Identities,
+) -> Result<OpenedSource, Failure> {
+    let open = |database: &Path| BackupInput::examine(database, None, || Ok(identities.clone()));
+    match chosen {
+        RestoreSource::Point(_) => {
+            let fetched = chosen.fetch(context).await?;
+            check_integrity(&fetched.path, context.progress()).await?;
+            let input = open(&fetched.path)?;
+            warn_if_empty(&fetched.name, &input);
+
+            let name = fetched.name.clone();
+            let files = TemporaryFiles { _point: Some(fetched), _backup: None };
+            Ok(OpenedSource { name, input, files })
+        }
+        // Only the node has the extensions that a complete check, or running a SQL dump, may need.
+        RestoreSource::Backup(backup) if args.extensions_path.is_some() => {
+            let input = backup.open(context).await?;
+            warn_if_empty(&input.name, &input);
+            Ok(OpenedSource { name: input.name.clone(), input, files: TemporaryFiles::default() })
+        }
+        RestoreSource::Backup(backup) => {
+            let file = backup.file().await?;
+            let examined = examine_for_damage(context, &file).await?;
+            let input = open(&examined.database)?;
+
+            let files = TemporaryFiles { _point: None, _backup: Some(examined) };
+            Ok(OpenedSource { name: file.path, input, files })
+        }
+    }
+}
+
+/// Loads `input` into a temporary node and runs the checks there. Returns, for each check, the
+/// reason why it has failed, if it has.
+async fn restore_and_check(
+    context: &Context,
+    args: &BackupDrill,
+    rqd: &Path,
+    input: BackupInput,
+    checks: &[Check],
+) -> Result<Vec<Option<String>>, Failure> {
+    let flags: Vec<_> =
+        args.extensions_path.iter().flat_map(|paths| ["-extensions-path", paths]).collect();
+    let node = TemporaryNode::start(rqd, &flags).await?;
+    load_into(context, &node.client, input).await?;
+
+    let mut responses = Vec::new();
+    for check in checks {
+        responses.push(run_check(&node.client, check).await?);
+    }
+    Ok(responses)
 }
 
 fn warn_if_empty(name: &str, source: &BackupInput) {
@@ -119,6 +171,7 @@ fn warn_if_empty(name: &str, source: &BackupInput) {
 /// Reads the statements of a file.
 fn read_checks(path: &Path) -> Result<Vec<Check>, Failure> {
     let refused = |exit, reason: &str| Failure::new(exit, format!("{}: {reason}", path.display()));
+
     let script = File::open(path).and_then(Script::open);
     let mut script = script.map_err(|error| refused(Exit::NotFound, &error.to_string()))?;
     let mut bytes = Vec::new();
@@ -127,6 +180,8 @@ fn read_checks(path: &Path) -> Result<Vec<Check>, Failure> {
     if HiddenLineDetector::default().finds_in(text.as_bytes()) {
         return Err(refused(Exit::Usage, HiddenLineDetector::REFUSAL));
     }
+
+    // A statement's line is that of its first character other than white space.
     let checks: Vec<_> = statements(text)
         .filter(|span| !span.is_empty)
         .map(|span| {
@@ -151,8 +206,12 @@ pub(crate) async fn load_into(
     if source.kind == Kind::Sqlite {
         source = warn_about_schema(client, source).await?;
     }
+
     let progress = Progress::begin("loading", source.length, context.progress());
     let upload = Upload::stream(WithProgress { inner: source.reader, progress }, source.length);
+
+    // A rejected upload or a failed statement counts against the backup, unless this machine lacks
+    // memory or disk space.
     let invalid = |reason: String| {
         lack_of_resources("the backup", &reason).unwrap_or_else(|| {
             Failure::new(Exit::Invalid, format!("the backup cannot be restored: {reason}"))
@@ -193,6 +252,7 @@ fn failure_reason(result: &StatementResult) -> Option<String> {
     let [cell] = &row[..] else {
         return Some(format!("returned {} values instead of one", row.len()));
     };
+
     match cell {
         Cell::Bool(true) => None,
         Cell::Integer(number) if *number != 0 => None,
@@ -217,6 +277,7 @@ fn excerpt(text: &str) -> String {
     }
 }
 
+/// Prints the result of each check, and fails if any check has failed.
 fn report(
     context: &Context,
     path: &str,
@@ -224,38 +285,42 @@ fn report(
     checks: &[Check],
     responses: &[Option<String>],
 ) -> Result<(), Failure> {
-    let failed: Vec<_> = checks
-        .iter()
-        .zip(responses)
-        .filter_map(|(check, response)| {
-            Some(format!("line {}: {}", check.line, response.as_ref()?))
-        })
-        .collect();
-    let rows = checks.iter().zip(responses).map(|(check, response)| {
-        let state =
-            response.as_ref().map_or_else(|| "ok".to_owned(), |why| format!("failed: {why}"));
-        vec![format!("line {}", check.line), state, excerpt(&check.sql)]
-    });
+    let mut rows = Vec::new();
+    let mut data = Vec::new();
+    let mut failures = Vec::new();
+    for (check, reason) in checks.iter().zip(responses) {
+        let mut state = "ok".to_owned();
+        if let Some(reason) = reason {
+            state = format!("failed: {reason}");
+            failures.push(format!("line {}: {reason}", check.line));
+        }
+        rows.push(vec![format!("line {}", check.line), state, excerpt(&check.sql)]);
+        data.push(json!({
+            "line": check.line,
+            "statement": check.sql,
+            "ok": reason.is_none(),
+            "reason": reason,
+        }));
+    }
+
     let mut text = format!("{path} is valid and was restored into a temporary node; it is {age}\n");
     if !checks.is_empty() {
         text.push_str(&table(&[], rows));
     }
-    let data = checks.iter().zip(responses).map(|(check, response)| {
-        json!({ "line": check.line, "statement": check.sql, "ok": response.is_none(), "reason": response })
-    });
     context.print_unless_quiet(&Report {
-        data: json!({ "source": path, "loaded": true, "age_seconds": age.seconds(), "checks": data.collect::<Vec<_>>() }),
+        data: json!({ "source": path, "loaded": true, "age_seconds": age.seconds(), "checks": data }),
         names: vec![path.to_owned()],
         text,
     })?;
-    if failed.is_empty() {
+    if failures.is_empty() {
         return Ok(());
     }
-    let count = failed.len();
+
+    let count = failures.len();
     let mut message = format!("{count} of {} failed on {path}", counted(checks.len(), "check"));
     if context.global.quiet {
         // The failures are not printed elsewhere in this case.
-        message = format!("{message}: {}", failed.join("; "));
+        message = format!("{message}: {}", failures.join("; "));
     }
     Err(Failure::new(Exit::Invalid, message))
 }
