@@ -50,7 +50,8 @@ impl Execution {
 
     /// Returns the total numbers of rows affected and rows returned.
     fn totals(&self) -> (Option<u64>, Option<u64>) {
-        let (mut affected, mut rows) = (None, None);
+        let mut affected = None;
+        let mut rows = None;
         for (index, ended) in self.ended.iter().enumerate() {
             let changes_rows = self.changes_rows.get(index).copied().unwrap_or_default();
             match &ended.end {
@@ -64,6 +65,15 @@ impl Execution {
             }
         }
         (affected, rows)
+    }
+
+    /// Formats those totals that the statements have.
+    fn counts(&self) -> Vec<String> {
+        let (affected, rows) = self.totals();
+        let mut counts = Vec::new();
+        counts.extend(affected.map(|count| format!("{} affected", counted(count, "row"))));
+        counts.extend(rows.map(|count| counted(count, "row")));
+        counts
     }
 }
 
@@ -80,55 +90,81 @@ impl Shell {
 
     /// Prints a result's summary: row count, time, serving node and read level.
     pub(crate) fn describe(&mut self, done: &Execution) {
-        let response = &done.response;
-        let (affected, rows) = done.totals();
-        let mut parts = Vec::new();
-        parts.extend(affected.map(|count| format!("{} affected", counted(count, "row"))));
-        parts.extend(rows.map(|count| counted(count, "row")));
-        self.last.counts = Some(parts.join(", ")).filter(|counts| !counts.is_empty());
+        let counts = done.counts();
+        self.last.counts = if counts.is_empty() { None } else { Some(counts.join(", ")) };
+
         if self.invocation.is_rqlite && !self.invocation.is_interactive {
             // A closed stream leaves nowhere to report the error.
             drop(describe_as_rqlite(&done.ended, self.options.has_changes));
         }
         match self.options.timer {
             Timer::Off => {}
-            Timer::On => say(&timing(response, &done.ended)),
-            Timer::Json => say(&timing_json(response, &done.ended)),
+            Timer::On => say(&timing(&done.response, &done.ended)),
+            Timer::Json => say(&timing_json(&done.response, &done.ended)),
         }
-        if !self.invocation.has_footer {
-            if self.options.has_changes && !self.invocation.is_rqlite {
-                done.ended.iter().filter_map(change).for_each(|change| say(&change));
-            }
-            return;
+
+        if self.invocation.has_footer {
+            let footer = self.footer(done, counts);
+            self.say(&footer);
+        } else if self.options.has_changes && !self.invocation.is_rqlite {
+            done.ended.iter().filter_map(change).for_each(|change| say(&change));
         }
+    }
+
+    /// Formats the line below a result, which begins with `counts`.
+    fn footer(&self, done: &Execution, counts: Vec<String>) -> String {
+        let response = &done.response;
+
+        // What the statements have done.
+        let mut parts = counts;
         if parts.is_empty() && (response.was_write || done.stopped_after.is_none()) {
             parts.push("done".to_owned());
         }
-        parts.extend(
-            done.stopped_after.map(|rows| format!("output stopped after {}", counted(rows, "row"))),
-        );
-        parts.extend(
-            done.ended.iter().filter_map(change).next_back().filter(|_| self.options.has_changes),
-        );
+        if let Some(rows) = done.stopped_after {
+            parts.push(format!("output stopped after {}", counted(rows, "row")));
+        }
+        if self.options.has_changes {
+            parts.extend(done.ended.iter().rev().find_map(change));
+        }
+
+        // How the request was served.
         parts.push(short(response.elapsed));
-        let level = response.level.as_deref();
-        if let Some(address) = &response.served_by {
-            let (name, role) = match self.connection.member_at(address) {
-                Some((name, role)) => (format!("node {name}"), Some(role)),
-                None => (address.clone(), None),
-            };
-            let role = if response.is_from_leader() { Some("leader") } else { role };
-            parts.push(role.map_or_else(|| name.clone(), |role| format!("{name} ({role})")));
-        }
-        parts.extend(level.map(str::to_owned));
+        parts.extend(self.serving_node(response));
+        parts.extend(response.level.as_deref().map(str::to_owned));
+
         if done.is_truncated {
-            let is_storable = self.last.result.as_ref().is_some_and(|saved| !saved.is_incomplete);
-            let whole = if is_storable { ".last shows all" } else { ".once FILE writes all rows" };
-            let most = self.options.style.rows_max.filter(|most| rows > Some(*most));
-            let cut = most.map_or_else(|| "truncated".to_owned(), |most| format!("{most} shown"));
-            parts.push(format!("{cut}: {whole}"));
+            parts.push(self.truncation_notice(done));
         }
-        self.say(&parts.join(", "));
+        parts.join(", ")
+    }
+
+    /// Names the node that has served a request, with its role if that is known.
+    fn serving_node(&self, response: &ResponseInfo) -> Option<String> {
+        let address = response.served_by.as_ref()?;
+        let (name, known_role) = match self.connection.member_at(address) {
+            Some((name, role)) => (format!("node {name}"), Some(role)),
+            None => (address.clone(), None),
+        };
+
+        // The response is newer than the list of members.
+        let role = if response.is_from_leader() { Some("leader") } else { known_role };
+        match role {
+            Some(role) => Some(format!("{name} ({role})")),
+            None => Some(name),
+        }
+    }
+
+    /// Says that the output was truncated, and how to see all of it.
+    fn truncation_notice(&self, done: &Execution) -> String {
+        let (_, rows) = done.totals();
+        let extent = match self.options.style.rows_max {
+            Some(rows_max) if rows > Some(rows_max) => format!("{rows_max} shown"),
+            _ => "truncated".to_owned(),
+        };
+
+        let is_stored = self.last.result.as_ref().is_some_and(|saved| !saved.is_incomplete);
+        let remedy = if is_stored { ".last shows all" } else { ".once FILE writes all rows" };
+        format!("{extent}: {remedy}")
     }
 }
 
