@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rq_archive::{
-    Database, DatabaseWriter, Error, Leadership, Moments, OwnerPosition, Service, Status,
+    Database, DatabaseWriter, Error, Leadership, OwnerPosition, Service, Status, TakeSnapshot,
 };
 use rq_blob::AtomicFile;
 use rq_http::NodeSlot;
@@ -179,15 +179,15 @@ impl Database for ArchiveSource {
         self.runtime.spawn(async move { node.write_blank().await });
     }
 
-    fn track(&self, gently: bool) -> Result<Moments, Error> {
-        let mut moments = self.node.track_pages(gently);
-        Ok(Box::new(move || Ok(moments()?)))
+    fn track(&self, gently: bool) -> Result<TakeSnapshot, Error> {
+        let mut take_snapshot = self.node.track_pages(gently);
+        Ok(Box::new(move || Ok(take_snapshot()?)))
     }
 
-    fn resume_tracking(&self) -> Option<Moments> {
-        let mut moments = self.node.resume_page_tracking()?;
-        let moments: Moments = Box::new(move || Ok(moments()?));
-        Some(moments)
+    fn resume_tracking(&self) -> Option<TakeSnapshot> {
+        let mut take_snapshot = self.node.resume_page_tracking()?;
+        let take_snapshot: TakeSnapshot = Box::new(move || Ok(take_snapshot()?));
+        Some(take_snapshot)
     }
 
     fn admit_copy(&self, bytes: u64) -> Result<(), Error> {

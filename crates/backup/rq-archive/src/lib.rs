@@ -69,7 +69,7 @@ pub use prune::Hold;
 pub use restore::Pace;
 pub use search::{Found, find_last};
 pub use service::{
-    Database, DatabaseWriter, Leadership, Moments, Service, Settings,
+    Database, DatabaseWriter, Leadership, Service, Settings, TakeSnapshot,
     plain::PlainFile,
     proof::{ChecksumTest, Proof},
     sharing::ApplicationUser,

@@ -9,6 +9,13 @@
 //! | `proof` | on all nodes | runs the restore test when it is this node's turn |
 //!
 //! `watcher` runs the same steps for many plain files, as tasks on shared threads.
+//!
+//! # Terms
+//! - A *moment* is a consistent snapshot of the live database ([`TrackedSnapshot`]), as opposed to
+//!   a snapshot file in the archive.
+//! - A *shortcut* is a file of a higher level, or a snapshot file. It covers many restore points,
+//!   so a restore reads that one file instead of theirs.
+//! - A *proof* is a restore test, or the stored result of one. Flags and the status use that word.
 
 mod access;
 mod claim;
@@ -75,8 +82,8 @@ pub struct Leadership {
     pub term: Option<u64>,
 }
 
-/// Returns a consistent snapshot of the database on each call.
-pub type Moments = Box<dyn FnMut() -> Result<TrackedSnapshot, Error> + Send>;
+/// A function that returns a consistent snapshot of the live database on each call.
+pub type TakeSnapshot = Box<dyn FnMut() -> Result<TrackedSnapshot, Error> + Send>;
 
 /// The archive's interface to a node or a plain file.
 pub trait Database: Send + Sync + 'static {
@@ -93,10 +100,10 @@ pub trait Database: Send + Sync + 'static {
     /// Makes the applied index increase soon, even without a write.
     fn advance(&self);
     /// Starts tracking changed pages. The first snapshot reads all pages, throttled if `gently`.
-    fn track(&self, gently: bool) -> Result<Moments, Error>;
+    fn track(&self, gently: bool) -> Result<TakeSnapshot, Error>;
     /// Like [`Self::track`], but starts with page checksums that this process already has, so that
     /// the first snapshot reads only recently written pages. `None` if there are no such checksums.
-    fn resume_tracking(&self) -> Option<Moments> {
+    fn resume_tracking(&self) -> Option<TakeSnapshot> {
         None
     }
     /// Whether the disk has this much free space.
@@ -185,8 +192,8 @@ struct ServiceState {
     /// The process is about to exit, so the head is rewritten after every file.
     is_closing: AtomicBool,
     /// The number of higher-level files being written or uploaded.
-    shortcuts: AtomicUsize,
-    /// Notified when the service stops, the head advances, the recorder ends, or `shortcuts` decreases.
+    shortcuts_in_progress: AtomicUsize,
+    /// Notified when the service stops, the head advances, the recorder ends, or a shortcut ends.
     changed: Signal,
 }
 
@@ -226,7 +233,7 @@ impl Service {
         let began = Instant::now();
         let is_archived = database.wait_archived(database.applied(), timeout);
         // Also wait for a snapshot in progress. Otherwise a process that only ever runs briefly would never finish one.
-        let is_idle = || self.shared.shortcuts.load(Ordering::Relaxed) == 0;
+        let is_idle = || self.shared.shortcuts_in_progress.load(Ordering::Relaxed) == 0;
         self.shared.changed.wait_until(timeout.saturating_sub(began.elapsed()), is_idle);
         is_archived
     }
@@ -259,8 +266,6 @@ impl ServiceState {
             encrypted: !archive.recipients.is_empty(),
             ..Status::default()
         });
-        let (needs_snapshot, is_taken, is_stopped, is_head_outdated, is_closing, shortcuts) =
-            Default::default();
         let started = Timestamp::now();
         let progress = JobProgress::default();
         let test_progress = JobProgress::default();
@@ -273,14 +278,14 @@ impl ServiceState {
             settings,
             started,
             status,
-            needs_snapshot,
+            needs_snapshot: AtomicBool::new(false),
             doubted_pages: Mutex::default(),
             shares_disk: AtomicBool::new(false),
-            is_taken,
-            is_stopped,
-            is_head_outdated,
-            is_closing,
-            shortcuts,
+            is_taken: AtomicBool::new(false),
+            is_stopped: AtomicBool::new(false),
+            is_head_outdated: AtomicBool::new(false),
+            is_closing: AtomicBool::new(false),
+            shortcuts_in_progress: AtomicUsize::new(0),
             changed: Signal::default(),
         })
     }

@@ -16,7 +16,9 @@ use std::{
 use rq_sqlite::{FileReplacement, TrackedSnapshot, WatchedDatabase};
 use rq_sync::lock;
 
-use super::{Database, Leadership, Moments, POLL_INTERVAL, sharing::check_sharing, signal::Signal};
+use super::{
+    Database, Leadership, POLL_INTERVAL, TakeSnapshot, sharing::check_sharing, signal::Signal,
+};
 use crate::{ApplicationUser, Error, FileCopy};
 
 /// The most free space that is left to the other program.
@@ -148,7 +150,7 @@ impl Database for PlainFile {
     fn advance(&self) {}
 
     /// Never throttled, because the WAL grows while the pages are read.
-    fn track(&self, _: bool) -> Result<Moments, Error> {
+    fn track(&self, _: bool) -> Result<TakeSnapshot, Error> {
         let watched = Arc::new(Mutex::new(self.open_current_file()?));
         let (polled, history) = (Arc::downgrade(&watched), Arc::clone(&self.history));
         let poll = move || {

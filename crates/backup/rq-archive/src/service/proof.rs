@@ -247,18 +247,18 @@ struct LiveDatabase {
 }
 
 fn test_newest_point(shared: &ServiceState, proof: &mut Proof) -> Result<(), Error> {
-    let mut moments = shared.database.track(true)?;
-    moments()?;
+    let mut take_snapshot = shared.database.track(true)?;
+    take_snapshot()?;
     let time = Timestamp::now();
     let mut catalog = catch_up(shared)?;
     let damaged = damage::reported_pages(shared);
-    let mut moment = moments()?;
+    let mut moment = take_snapshot()?;
     let (free, sums) = (moment.free_pages()?, Arc::clone(&moment.sums));
     let unchanged =
         (1..=sums.page_count()).filter(|page| !free.contains(*page) && !moment.was_written(*page));
     let unchanged = unchanged.filter(|_| moment.is_comparable).collect();
     let mut live = LiveDatabase { sums, unchanged, damaged };
-    drop((moment, moments));
+    drop((moment, take_snapshot));
 
     catalog.remember(&proof.damaged);
     let tested = catalog.plan(At::Latest).and_then(|plan| {

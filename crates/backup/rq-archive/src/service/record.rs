@@ -16,7 +16,7 @@ use rq_sqlite::{PageSet, Sums, TrackedSnapshot};
 use rq_sync::lock;
 
 use super::{
-    BACKOFF, Leadership, Moments, POLL_INTERVAL, ServiceState,
+    BACKOFF, Leadership, POLL_INTERVAL, ServiceState, TakeSnapshot,
     claim::{Claim, ClaimAttempt, NewestPoint, claim},
     damage, is_older,
     spool::{FilePlan, SpooledFile},
@@ -151,13 +151,13 @@ impl RecorderThreads {
     fn run(
         mut self,
         leadership: &Leadership,
-        resumed: Option<Moments>,
+        resumed: Option<TakeSnapshot>,
         may_shrink: bool,
     ) -> Result<(), Error> {
         let shared = Arc::clone(&self.recorder.shared);
         let ServiceState { database, settings, needs_snapshot, is_taken, .. } = &*shared;
-        let mut moments = match resumed {
-            Some(moments) => moments,
+        let mut take_snapshot = match resumed {
+            Some(take_snapshot) => take_snapshot,
             None => database.track(false)?,
         };
         let mut last: Option<Instant> = None;
@@ -183,7 +183,7 @@ impl RecorderThreads {
             }
             last = Some(Instant::now());
             // Retry once: a database that is being replaced is unavailable only briefly.
-            let mut moment = moments().or_else(|_| moments())?;
+            let mut moment = take_snapshot().or_else(|_| take_snapshot())?;
             // The next leader archives its own entries.
             if leadership.term.is_some_and(|term| term != moment.applied.term) {
                 break;
@@ -216,7 +216,7 @@ impl RecorderThreads {
         let (uploads, level) = (Arc::clone(&self.recorder.uploads), draft.level);
         let thread = self.recorder.shared.spawn("rq-arch-level", move |shared| {
             let stored = store_shortcut(shared, &uploads, draft, moment);
-            shared.shortcuts.fetch_sub(1, Ordering::Relaxed);
+            shared.shortcuts_in_progress.fetch_sub(1, Ordering::Relaxed);
             shared.changed.notify();
             stored
         });
@@ -299,7 +299,7 @@ impl Recorder {
     }
 
     /// Queues a restore point for `moment`. If `allows_shortcut`, also plans a higher-level file that is due, which the
-    /// caller must write from `moment`, and then subtract from `ServiceState::shortcuts`.
+    /// caller must write from `moment`, and then subtract from `ServiceState::shortcuts_in_progress`.
     pub(super) fn record(
         &mut self,
         moment: &mut TrackedSnapshot,
@@ -311,7 +311,7 @@ impl Recorder {
         link.updates_head |= level.is_some();
         let shortcut = level.and_then(|level| self.plan_shortcut(level));
         // A flush that sees the point must also see the higher-level file.
-        self.shared.shortcuts.fetch_add(shortcut.is_some().into(), Ordering::Relaxed);
+        self.shared.shortcuts_in_progress.fetch_add(shortcut.is_some().into(), Ordering::Relaxed);
         // If the uploads have ended, their next check reports why.
         drop(self.links.send(link));
         Ok(shortcut)

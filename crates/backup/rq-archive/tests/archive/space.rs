@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
 };
 
-use rq_archive::{ApplicationUser, Database, DatabaseWriter, Leadership, Moments};
+use rq_archive::{ApplicationUser, Database, DatabaseWriter, Leadership, TakeSnapshot};
 use rq_sqlite::{ChangedPage, PageReadError, PageReaderHandle, PageSet};
 
 use super::*;
@@ -82,15 +82,15 @@ impl Database for SmallDisk {
 
     fn advance(&self) {}
 
-    fn track(&self, gently: bool) -> Result<Moments, Error> {
+    fn track(&self, gently: bool) -> Result<TakeSnapshot, Error> {
         if is_restore_test() && self.interrupts.swap(false, SeqCst) {
             return Ok(Box::new(|| Err(PageReadError::Interrupted.into())));
         }
-        let (mut moments, reader) = (self.file.track(gently)?, Arc::clone(&self.reader));
+        let (mut take_snapshot, reader) = (self.file.track(gently)?, Arc::clone(&self.reader));
         let reads_damage = is_restore_test() && self.has_damage.load(SeqCst);
         let reported_pages = Arc::clone(&self.reported_pages);
         Ok(Box::new(move || {
-            let mut moment = moments()?;
+            let mut moment = take_snapshot()?;
             *reader.lock().unwrap() = Some(moment.reader.handle());
             if reads_damage {
                 let before = moment.sums.pages[1];

@@ -213,7 +213,7 @@ impl WatchedFile {
             self.request(Task::Upload);
             if let Some((draft, mut moment)) = planned {
                 // The session keeps track of the file from here on.
-                self.shared.shortcuts.fetch_sub(1, Relaxed);
+                self.shared.shortcuts_in_progress.fetch_sub(1, Relaxed);
                 *shortcut = Some(draft.spool(&mut moment, &self.shared)?);
             }
         }
