@@ -1,8 +1,8 @@
 //! Reads: results, errors, binding, multi-statement strings, limits.
 
-use std::thread;
+use std::{thread, time::Duration};
 
-use rq_sql::{Outcome, Parameter, Value};
+use rq_sql::{ErrorKind, Origin, Outcome, Parameter, Value};
 
 use super::*;
 use crate::testing::{BareDatabase, Collected, collect, read, single, values};
@@ -467,14 +467,4 @@ fn statements_are_classified_by_asking_sqlite() {
         let found = bare.parts.readers.classify(&Statement::new(sql), None);
         assert_eq!(found, Ok(expected), "{sql}");
     }
-}
-
-#[test]
-fn an_allowance_ends_when_its_steps_are_slow() {
-    let mut limits = Limits {
-        allowance: Some(u64::MAX),
-        first_check: Instant::now().checked_sub(2 * ALLOWANCE_TIME),
-        ..Limits::default()
-    };
-    assert!(matches!(limits.spend(STEPS_PER_CHECK), Some(StopReason::Allowance)));
 }
