@@ -7,7 +7,7 @@ use rusqlite::Connection;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::{members::wait, operator::rqctl};
+use crate::{desk::Desk, members::wait, operator::rqctl};
 
 /// A function and a collation.
 pub(crate) const SOURCE: &str = r#"
@@ -193,6 +193,60 @@ fn the_manuals_command_loads_an_extension() {
     });
 }
 
+/// A database with the virtual table `Items` of a module that no program here has, its shadow
+/// table, and ordinary tables with similar names.
+const UNKNOWN_MODULE: &str = "
+    CREATE TABLE items_store (a); CREATE TABLE items_archive (a); CREATE TABLE notes (a);
+    CREATE VIRTUAL TABLE words USING fts5 (a); CREATE TABLE words_archive (a);
+    INSERT INTO items_store VALUES ('stored'); INSERT INTO items_archive VALUES ('archived');
+    INSERT INTO notes VALUES (1); INSERT INTO words_archive VALUES (1);
+    PRAGMA writable_schema = ON;
+    INSERT INTO sqlite_schema VALUES ('table', 'Items', 'Items', 0, 'CREATE VIRTUAL TABLE Items USING other(a)')";
+
+#[test]
+fn a_table_that_may_belong_to_an_unknown_module_is_never_skipped_in_silence() {
+    let mut desk = Desk::new();
+    Connection::open(desk.path("a")).unwrap().execute_batch(UNKNOWN_MODULE).unwrap();
+    fs::copy(desk.path("a"), desk.path("b")).unwrap();
+    for table in ["items_store", "items_archive", "notes", "words_archive"] {
+        let connection = Connection::open(desk.path("b")).unwrap();
+        connection.execute_batch(&format!("DELETE FROM {table}")).unwrap();
+    }
+
+    // All tables are compared. The script names each table that it leaves out.
+    let changed = desk.ok("rqctl diff a b -o name --quiet");
+    assert_eq!(changed, "items_archive\nitems_store\nnotes\nwords_archive");
+    let warnings = desk.expect("rqctl diff b a --sql >back.sql", 0, "items_store differs");
+    assert!(warnings.contains("items_archive differs"), "{warnings}");
+    let script = fs::read_to_string(desk.path("back.sql")).unwrap();
+    assert!(!script.contains("items_") && script.contains("words_archive"), "{script}");
+    let named = desk.expect("rqctl diff b a --sql --table ITEMS_archive", 0, "'archived'");
+    assert!(!named.contains("differs"), "{named}");
+
+    // A dump has every table that may hold the data, but guesses nothing for a built-in module.
+    let node = Node::start();
+    desk.connect(&node);
+    desk.ok("rqctl restore run a --yes");
+    desk.ok("rqctl backup create some.sql --format sql --tables items,words");
+    let dump = fs::read_to_string(desk.path("some.sql")).unwrap();
+    assert!(dump.contains("'stored'") && dump.contains("words_data"), "{dump}");
+    assert!(!dump.contains("words_archive") && !dump.contains("notes"), "{dump}");
+
+    // Exclusions and restores treat a guessed table as an ordinary one.
+    for option in ["--exclude-table", "--exclude-rows"] {
+        desk.expect(
+            &format!("rqctl backup create none.db {option} items"),
+            1,
+            "needs an extension",
+        );
+    }
+    desk.ok("rqctl backup create part.db --exclude-rows items_archive --exclude-rows words");
+    assert_eq!(desk.ok("rqctl diff a part.db -o name 2>/dev/null"), "items_archive");
+    let planned = desk.ok("rqctl restore plan b -o name --quiet 2>/dev/null");
+    assert_eq!(planned, "Items\nitems_archive\nitems_store\nnotes\nwords\nwords_archive");
+    desk.ok("rqctl restore plan a --table items_archive");
+}
+
 /// The error of the last statement of a request that writes.
 fn last_error(node: &Node, statements: &[&str]) -> String {
     let response = node.post("/db/execute", json!(statements).to_string()).json();
@@ -284,7 +338,7 @@ fn a_node_that_joins_after_an_extension_upgrade_explains_how_to_get_the_old_vers
 
 #[test]
 fn a_drill_loads_extensions_and_a_restore_knows_those_of_the_cluster() {
-    let mut desk = crate::desk::Desk::new();
+    let mut desk = Desk::new();
     build(&desk.path(""), SOURCE);
     let node = Node::builder().flags(["-extensions-path", &desk.name("twice.so")]).start();
     desk.connect(&node);

@@ -14,7 +14,8 @@
 //! - [`export`]: the statements with which other programs export a database.
 //! - [`literal`]: values as SQL expressions.
 //! - [`messages`]: errors that another process recognizes by their text.
-//! - [`schema`]: the description of a table, and the comparison of two schemas.
+//! - [`schema`]: the description of a table, the owners of shadow tables, and the comparison of
+//!   two schemas.
 //! - [`tables`]: queries that list the contents of a database, on a node or in a file.
 
 mod change;

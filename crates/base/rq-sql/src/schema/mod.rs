@@ -12,12 +12,14 @@ pub(crate) mod cursor;
 mod index;
 mod spelling;
 mod table;
+mod virtual_tables;
 
 pub use alter_column::AlterColumn;
 pub use comparison::{ObjectChange, compare_schemas};
 pub use index::IndexDefinition;
 pub use spelling::{same_definition, single_line};
 pub use table::{ColumnDefinition, Constraint, ConstraintKind, Reference, TableDefinition};
+pub use virtual_tables::{Evidence, Owner, VirtualTables, user_tables};
 
 /// The type of a row of `sqlite_schema`. Objects can be created in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -4,8 +4,7 @@ use std::path::Path;
 
 use rq_sql::{
     quote_identifier,
-    schema::{ObjectKind, SchemaObject, TableDefinition},
-    tables::LIST_TABLES,
+    schema::{ObjectKind, SchemaObject, TableDefinition, VirtualTables, user_tables},
     token::{Token, tokens},
 };
 use rusqlite::{Connection, config::DbConfig};
@@ -30,6 +29,12 @@ pub enum ExcludeError {
         /// The tables of the database.
         tables: Vec<String>,
     },
+    /// A table cannot be changed without its extension.
+    #[error(
+        "table {0} needs an extension, so it cannot be excluded; keep it in the backup, or \
+         name the other tables with --format sql --tables"
+    )]
+    NeedsExtension(String),
     /// SQLite refuses the change, or cannot write the copy.
     #[error("{0}")]
     Sqlite(String),
@@ -45,39 +50,46 @@ pub fn exclude(copy: &Path, dropped: &[String], emptied: &[String]) -> Result<()
     prepare_library().map_err(|error| ExcludeError::Sqlite(error.to_string()))?;
     let connection =
         open_copy(copy, Access::Write).map_err(|error| ExcludeError::Sqlite(error.message))?;
-    let list = |sql| -> rusqlite::Result<Vec<String>> {
-        connection.prepare(sql)?.query_map([], |row| row.get(0))?.collect()
-    };
-    let tables = list(LIST_TABLES).map_err(failed)?;
-    let is_missing = |name: &&String| !contains(&tables, name);
-    if let Some(name) = dropped.iter().chain(emptied).find(is_missing) {
-        return Err(ExcludeError::NoTable { name: name.clone(), tables });
+
+    let schema = read_definitions(&connection).map_err(failed)?;
+    let tables = user_tables(&schema);
+    let virtual_tables = VirtualTables::of(&schema);
+    for name in dropped.iter().chain(emptied) {
+        if !contains(&tables, name) {
+            return Err(ExcludeError::NoTable { name: name.clone(), tables });
+        }
+        if virtual_tables.needs_extension(name) {
+            return Err(ExcludeError::NeedsExtension(name.clone()));
+        }
     }
+
     let change = || {
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, false)?;
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, false)?;
         // This protects the shadow tables of virtual tables.
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
         connection.execute_batch("PRAGMA synchronous = OFF")?;
-        let has_samples =
-            !list("SELECT name FROM sqlite_schema WHERE name = 'sqlite_stat4'")?.is_empty();
-        let cleared = clear_search_indexes(&connection, &[dropped, emptied].concat())?;
+        let cleared = clear_search_indexes(&connection, &schema, &[dropped, emptied].concat())?;
         for name in emptied.iter().filter(|name| !contains(&cleared, name)) {
             connection.execute_batch(&format!("DELETE FROM {}", quote_identifier(name)))?;
-            // The statistics keep values of deleted rows.
-            if has_samples {
-                connection
-                    .execute("DELETE FROM sqlite_stat4 WHERE tbl = ?1 COLLATE NOCASE", [name])?;
+        }
+
+        // The statistics keep values of deleted rows, also of those in shadow tables.
+        let samples = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_stat4'";
+        if connection.prepare(samples)?.exists([])? {
+            for SchemaObject { name, .. } in &schema {
+                let owner = virtual_tables.owner(name);
+                if contains(emptied, name)
+                    || owner.is_some_and(|owner| contains(&cleared, owner.name))
+                {
+                    connection.execute(
+                        "DELETE FROM sqlite_stat4 WHERE tbl = ?1 COLLATE NOCASE",
+                        [name],
+                    )?;
+                }
             }
         }
-        if has_samples {
-            // So do those of the shadow tables.
-            for name in &cleared {
-                let sql = "DELETE FROM sqlite_stat4 WHERE instr(tbl, ?1 || '_') = 1 \
-                           AND tbl IN (SELECT name FROM pragma_table_list WHERE type = 'shadow')";
-                connection.execute(sql, [name])?;
-            }
-        }
+
         for name in dropped {
             connection
                 .execute_batch(&format!("DROP TABLE IF EXISTS {}", quote_identifier(name)))?;
@@ -94,12 +106,12 @@ pub fn exclude(copy: &Path, dropped: &[String], emptied: &[String]) -> Result<()
 /// index until its segments are merged.
 fn clear_search_indexes(
     connection: &Connection,
+    objects: &[SchemaObject],
     excluded: &[String],
 ) -> rusqlite::Result<Vec<String>> {
-    let objects = read_definitions(connection)?;
-    let sources = with_dependent_views(excluded, &objects);
+    let sources = with_dependent_views(excluded, objects);
     let mut cleared = Vec::new();
-    for object in &objects {
+    for object in objects {
         let Some(definition) = TableDefinition::parse(&object.sql) else { continue };
         if definition.module.is_none() {
             continue;
@@ -107,7 +119,7 @@ fn clear_search_indexes(
         let content = definition.module_option("content");
         if !contains(excluded, &object.name)
             && content.as_ref().is_none_or(|name| !contains(&sources, name))
-            && !is_filled_only_from(&object.name, excluded, &objects)
+            && !is_filled_only_from(&object.name, excluded, objects)
         {
             continue;
         }

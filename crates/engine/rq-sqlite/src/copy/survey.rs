@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use rq_sql::{
-    schema::{ObjectKind, SchemaObject},
-    tables::{LIST_TABLES, count_of},
+    schema::{ObjectKind, SchemaObject, user_tables},
+    tables::count_of,
     token::tokens,
 };
 
@@ -74,14 +74,8 @@ fn count_rows_if(
     path: &Path,
     is_counted: impl Fn(&str) -> bool,
 ) -> Result<Vec<TableRows>, AdoptError> {
-    prepare_library()?;
+    let names = user_tables(&list_definitions(path)?);
     let connection = adopt::open(path)?;
-    let list = || -> Result<Vec<String>, SqliteError> {
-        let mut statement = connection.prepare(LIST_TABLES)?;
-        let names = statement.query_map([], |row| row.get(0))?;
-        Ok(names.collect::<Result<_, _>>()?)
-    };
-    let names = list().map_err(|error| AdoptError::Sqlite(error.message))?;
     let count = |name: String| {
         if !is_counted(&name) {
             return (name, None);
@@ -126,6 +120,38 @@ mod tests {
     use rusqlite::Connection;
 
     use super::*;
+
+    #[test]
+    fn the_shadow_tables_of_built_in_modules_are_those_that_sqlite_names() {
+        let connection = crate::testing::plain_connection();
+        let texts = |sql: &str| -> Vec<String> {
+            let mut statement = connection.prepare(sql).unwrap();
+            statement.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
+        };
+        let suffixes =
+            "archive config content data docsize idx node parent rowid segdir segments stat";
+        for module in texts("SELECT name FROM pragma_module_list") {
+            // Some modules cannot be used in `CREATE VIRTUAL TABLE` at all.
+            let create = |arguments: &str| {
+                let sql = format!("CREATE VIRTUAL TABLE [T {module}] USING {module}({arguments})");
+                connection.execute_batch(&sql).is_ok()
+            };
+            if !["a, b, c", "a, row", "a", ""].into_iter().any(create) {
+                continue;
+            }
+            for suffix in suffixes.split(' ') {
+                let sql = format!("CREATE TABLE IF NOT EXISTS [t {module}_{suffix}] (a)");
+                connection.execute_batch(&sql).unwrap();
+            }
+        }
+
+        let schema = read_definitions(&connection).unwrap();
+        assert_eq!(user_tables(&schema), texts(rq_sql::tables::LIST_TABLES));
+        let virtual_tables = rq_sql::schema::VirtualTables::of(&schema);
+        for object in &schema {
+            assert!(!virtual_tables.needs_extension(&object.name), "{}", object.name);
+        }
+    }
 
     #[test]
     fn a_file_is_checked_and_counted() {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt::Display, path::Path};
 
 use rq_sql::{
     quote_identifier,
-    schema::{ObjectKind, SchemaObject, TableDefinition},
+    schema::{Evidence, ObjectKind, SchemaObject, TableDefinition, VirtualTables},
 };
 use rusqlite::{Connection, Params, functions::FunctionFlags};
 
@@ -22,9 +22,11 @@ const COMPARABLE_MODULES: [&str; 6] = ["fts3", "fts4", "fts5", "rtree", "rtree_i
 pub(super) struct DatabaseFile {
     pub(super) connection: VfsConnection,
     name: String,
-    /// The definitions in the order of their creation, without those of shadow tables. The
-    /// field `table` is in lowercase.
+    /// The definitions in the order of their creation, without the shadow tables of built-in
+    /// modules. Those of extensions stay, because only they can show that the virtual table has
+    /// changed. The field `table` is in lowercase.
     pub(super) objects: Vec<SchemaObject>,
+    pub(super) virtual_tables: VirtualTables,
     /// The name and value of each field of the header that applications set.
     pub(super) header: Vec<(&'static str, i64)>,
     /// The position in `objects` by type and lowercase name.
@@ -65,7 +67,18 @@ impl DatabaseFile {
         connection.set_db_config(rusqlite::config::DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
         // All reads see one state, even if the database is in use.
         connection.execute_batch("BEGIN")?;
-        let objects = read_objects(&connection)?;
+
+        let mut objects = read_definitions(&connection)?;
+        let virtual_tables = VirtualTables::of(&objects);
+        objects.retain(|object| {
+            virtual_tables
+                .owner(&object.table)
+                .is_none_or(|owner| owner.evidence != Evidence::BuiltIn)
+        });
+        for object in &mut objects {
+            object.table.make_ascii_lowercase();
+        }
+
         let positions = objects
             .iter()
             .enumerate()
@@ -80,7 +93,16 @@ impl DatabaseFile {
         for field in ["user_version", "application_id"] {
             header.push((field, connection.pragma_query_value(None, field, |row| row.get(0))?));
         }
-        Ok(Self { connection, name: name.to_owned(), objects, header, positions, tables, is_utf8 })
+        Ok(Self {
+            connection,
+            name: name.to_owned(),
+            objects,
+            virtual_tables,
+            header,
+            positions,
+            tables,
+            is_utf8,
+        })
     }
 
     pub(super) fn table(&self, name: &str) -> Option<&Table> {
@@ -200,17 +222,6 @@ pub(super) fn position(names: &[String], name: &str) -> Option<usize> {
 fn stores_rows(table: &TableDefinition) -> bool {
     table.module.as_deref().is_some_and(|module| COMPARABLE_MODULES.contains(&module))
         && table.module_option("content").is_none()
-}
-
-fn read_objects(connection: &Connection) -> rusqlite::Result<Vec<SchemaObject>> {
-    let shadow_tables =
-        texts(connection, "SELECT name FROM pragma_table_list WHERE type = 'shadow'", [])?;
-    let mut objects = read_definitions(connection)?;
-    objects.retain(|object| !shadow_tables.contains(&object.table));
-    for object in &mut objects {
-        object.table.make_ascii_lowercase();
-    }
-    Ok(objects)
 }
 
 fn texts(

@@ -13,7 +13,7 @@ mod script;
 use std::{collections::BTreeSet, io, path::Path};
 
 use rq_history::document::{RowCounts, RowDocument};
-use rq_sql::schema::{ObjectChange, SchemaObject};
+use rq_sql::schema::{ObjectChange, Owner, SchemaObject};
 use thiserror::Error;
 
 pub use self::{
@@ -157,7 +157,21 @@ impl Comparison {
     }
 
     fn is_selected(&self, table: &str) -> bool {
-        self.selection.is_empty() || self.selection.contains(&table.to_ascii_lowercase())
+        self.selection.is_empty()
+            || self.is_named(table)
+            || self.owner(table).is_some_and(|owner| self.is_named(owner.name))
+    }
+
+    fn is_named(&self, table: &str) -> bool {
+        self.selection.contains(&table.to_ascii_lowercase())
+    }
+
+    /// The virtual table of an extension to which a table belongs, or may belong, on either side.
+    fn owner(&self, table: &str) -> Option<Owner<'_>> {
+        let sides = [&self.before, &self.after].into_iter();
+        sides
+            .filter(|file| file.table(table).is_some())
+            .find_map(|file| file.virtual_tables.owner(table))
     }
 
     fn schema_changes(&self) -> Vec<SchemaChange> {

@@ -12,7 +12,7 @@ use std::{
 
 use rq_sql::{
     ValueRef, literal, quote_identifier,
-    schema::{ObjectKind, SchemaObject},
+    schema::{Evidence, ObjectKind, SchemaObject},
 };
 
 use super::{
@@ -32,7 +32,8 @@ struct Script<'a> {
 }
 
 impl Comparison {
-    /// Writes the result of [`Self::compare`] as one transaction.
+    /// Writes the result of [`Self::compare`] as one transaction. Returns a warning for each
+    /// table that differs and is left out.
     ///
     /// # Errors
     /// A file is corrupt, or writing fails. The script then lacks its COMMIT.
@@ -40,7 +41,7 @@ impl Comparison {
         &self,
         difference: &Difference,
         out: &mut dyn Write,
-    ) -> Result<(), DiffError> {
+    ) -> Result<BTreeSet<String>, DiffError> {
         let affected =
             difference.tables.iter().map(|(name, _)| name.to_ascii_lowercase()).collect();
         let mut script = Script { comparison: self, out, replaced: BTreeSet::new(), affected };
@@ -56,6 +57,8 @@ impl Comparison {
                 script.replaced.insert(object.table.clone());
             }
         }
+        let warnings = script.leave_out_shadow_tables();
+
         writeln!(script.out, "PRAGMA foreign_keys=OFF;\nBEGIN;")?;
         if !script.affected.is_empty() {
             writeln!(script.out, "CREATE TEMP TABLE rq_mismatch (name);")?;
@@ -74,11 +77,41 @@ impl Comparison {
         if !script.affected.is_empty() {
             script.roll_back_on_mismatch()?;
         }
-        Ok(writeln!(script.out, "COMMIT;")?)
+        writeln!(script.out, "COMMIT;")?;
+        Ok(warnings)
     }
 }
 
 impl<'a> Script<'a> {
+    /// Leaves out the shadow tables of extensions, which only their modules may change, and returns
+    /// the warnings. A user who names a table overrules a guess.
+    fn leave_out_shadow_tables(&mut self) -> BTreeSet<String> {
+        let comparison = self.comparison;
+        let mut warnings = BTreeSet::new();
+        self.affected.retain(|table| {
+            let Some(owner) = comparison.owner(table) else { return true };
+            let is_guess = owner.evidence == Evidence::Guess;
+            if is_guess && comparison.is_named(table) {
+                return true;
+            }
+
+            let owner = owner.name;
+            warnings.insert(if is_guess {
+                format!(
+                    "{table} differs, but the script leaves it out, because it may belong to the \
+                     virtual table {owner}; to include it, name it with --table"
+                )
+            } else {
+                format!(
+                    "the rows of {owner} differ, but the script leaves them out, because the table \
+                     needs an extension"
+                )
+            });
+            false
+        });
+        warnings
+    }
+
     /// Whether the script drops an object of the first side, or creates one of the second.
     fn is_rewritten(&self, object: &SchemaObject) -> bool {
         self.affected.contains(&object.table)

@@ -43,6 +43,7 @@ use std::{
 
 use rq_sql::{
     ValueRef, literal,
+    schema::VirtualTables,
     token::{TokenKind, tokens},
 };
 use rusqlite::{
@@ -59,6 +60,7 @@ pub use self::{
 };
 use crate::{
     connection::{Access, VfsConnection, open_copy, open_copy_through},
+    definitions::read_definitions,
     error::{LocalError, OpenError, SqliteError},
     hooks,
     library::prepare_library,
@@ -213,22 +215,20 @@ impl<W: Write> Dump<'_, W> {
         Ok(tables)
     }
 
-    /// The tables with these names, and the shadow tables of any virtual tables among them. As in
+    /// The tables with these names, and all that may belong to a virtual table among them. As in
     /// SQL, the case of ASCII letters does not matter.
     fn named_tables(&self, names: &[String]) -> Result<Vec<Table>, DumpError> {
         let names: HashSet<_> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
-        let mut chosen = names.clone();
-        let sql = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow'";
-        self.each_row(sql, &[], "the schema", |row| {
-            let name = text(row, 0, 0)?.to_ascii_lowercase();
-            // SQLite's own rule: the virtual table's name, an underscore, and a word without one.
-            if name.rsplit_once('_').is_some_and(|(owner, _)| names.contains(owner)) {
-                chosen.insert(name);
-            }
-            Ok(())
-        })?;
+        let is_named = |name: &str| names.contains(&name.to_ascii_lowercase());
+        let schema = read_definitions(self.connection)
+            .map_err(|error| unreadable(error.into(), "the schema"))?;
+        let virtual_tables = VirtualTables::of(&schema);
+
         let mut tables = self.tables()?;
-        tables.retain(|table| chosen.contains(&table.name.to_ascii_lowercase()));
+        tables.retain(|table| {
+            is_named(&table.name)
+                || virtual_tables.owner(&table.name).is_some_and(|owner| is_named(owner.name))
+        });
         Ok(tables)
     }
 

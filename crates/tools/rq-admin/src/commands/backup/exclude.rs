@@ -94,7 +94,7 @@ pub(super) async fn reduce(
         rq_sqlite::exclude(&database, &exclusions.tables, &exclusions.rows).map_err(|error| {
             match error {
                 ExcludeError::NoTable { .. } => Failure::new(Exit::NotFound, error.to_string()),
-                ExcludeError::Sqlite(_) => {
+                ExcludeError::NeedsExtension(_) | ExcludeError::Sqlite(_) => {
                     Failure::new(Exit::Failed, format!("no backup was made {exclusions}: {error}"))
                 }
             }

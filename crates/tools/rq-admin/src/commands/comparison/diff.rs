@@ -100,12 +100,17 @@ fn compare(comparison: &Comparison, args: &Diff, format: Format) -> Result<Diffe
     let mut out = BufWriter::new(StandardOutput);
     let difference =
         if args.rows { rows::print(comparison, format)? } else { comparison.compare(None)? };
-    if args.sql && io::stdout().is_terminal() {
-        comparison.write_script(&difference, &mut Escaping(&mut out))?;
-    } else if args.sql {
-        comparison.write_script(&difference, &mut out)?;
+    if args.sql {
+        let warnings = if io::stdout().is_terminal() {
+            comparison.write_script(&difference, &mut Escaping(&mut out))?
+        } else {
+            comparison.write_script(&difference, &mut out)?
+        };
+        out.flush()?;
+        for warning in warnings {
+            terminal::warn(&warning);
+        }
     }
-    out.flush()?;
     Ok(difference)
 }
 

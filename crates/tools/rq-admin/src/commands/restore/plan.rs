@@ -2,21 +2,17 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use rq_api::{
-    params::Params,
-    results::{Cell, Received},
-    status::friendly_bytes,
-};
+use rq_api::{params::Params, results::Cell, status::friendly_bytes};
 use rq_client::{Client, Statement};
 use rq_sql::{
-    schema::{ObjectChange, ObjectKind, SchemaObject},
-    tables::{LIST_TABLES, count_of},
+    schema::{ObjectChange, ObjectKind, SchemaObject, user_tables},
+    tables::count_of,
 };
 use rq_sqlite::{TableRows, count_rows, list_definitions};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},
-    results::{self, first_column_texts, first_rows},
+    results,
     terminal::warn,
 };
 use serde_json::{Value, json};
@@ -197,8 +193,8 @@ impl Target {
         let defined = list_definitions(database).map_err(unreadable)?;
         let client = context.without_default_timeout(&self.client);
 
-        let in_cluster = count_in_cluster(&client).await?;
         let there = definitions_of_cluster(&client).await?;
+        let in_cluster = count_in_cluster(&client, user_tables(&there)).await?;
         let mut differing = ObjectChange::in_text(&there, &defined);
         differing.sort_by_key(|change| (change.object().kind.as_str(), &change.object().name));
         let mut tables = BTreeMap::<String, RowCounts>::new();
@@ -310,28 +306,16 @@ fn changed(change: &ObjectChange<'_>) -> Option<Vec<String>> {
     Some(vec![format!("{kind} {name}"), effect.to_owned()])
 }
 
-/// Counts the rows of all tables of the cluster.
-async fn count_in_cluster(client: &Client) -> Result<Vec<TableRows>, Failure> {
-    let tables =
-        first_rows(query(client, &[Statement::new(LIST_TABLES)]).await?).map_err(|failure| {
-            Failure::new(
-                Exit::Failed,
-                format!("cannot list the cluster's tables: {}", failure.message),
-            )
-        })?;
-    let names = first_column_texts(tables);
+/// Counts the rows of these tables of the cluster.
+async fn count_in_cluster(client: &Client, names: Vec<String>) -> Result<Vec<TableRows>, Failure> {
     if names.is_empty() {
         return Ok(Vec::new());
     }
     let statements: Vec<_> = names.iter().map(|name| Statement::new(count_of(name))).collect();
-    let results = query(client, &statements).await?.results.into_iter();
+    let results = client.query(&statements, &Params::default()).await?.results.into_iter();
     let rows = results.map(|result| match results::rows(result).ok()?.first()?.first()? {
         Cell::Integer(count) => u64::try_from(*count).ok(),
         _ => None,
     });
     Ok(names.into_iter().zip(rows).collect())
-}
-
-async fn query(client: &Client, statements: &[Statement]) -> Result<Received, Failure> {
-    Ok(client.query(statements, &Params::default()).await?)
 }
