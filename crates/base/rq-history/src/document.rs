@@ -305,7 +305,7 @@ pub struct Refusal {
     pub obstacle: Option<String>,
     /// The log index before the write, if a restore to it would help.
     pub restore_index: Option<u64>,
-    /// The tables to restore; empty if they are unknown.
+    /// The tables to restore; empty if they are unknown, or include a dropped table of an extension.
     pub restore_tables: Vec<String>,
     /// The tables whose rows can be undone on their own.
     pub undoable_tables: Vec<String>,

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::migration::survey::{copies_rows, writes_journal};
-use rq_history::{NoteKind, Write, WriteId, document::UndoRequest, has_name, row::Table};
+use rq_history::{
+    NoteKind, Write, WriteId, document::UndoRequest, has_name, is_virtual_table, row::Table,
+};
 use rq_sql::{
-    schema::is_migration_journal,
+    schema::{SchemaObject, VirtualTables, is_migration_journal},
     token::{Token, tokens},
 };
 
@@ -24,6 +26,8 @@ pub(super) struct Overview {
     pub(super) new_tables: BTreeSet<String>,
     pub(super) renamed_tables: BTreeSet<String>,
     pub(super) filled_tables: BTreeSet<String>,
+    /// The definitions of the virtual tables that were dropped or renamed.
+    pub(super) removed_virtual_tables: Vec<SchemaObject>,
     /// All recorded columns of the table whose values are to be copied.
     pub(super) copied_table: Option<Table>,
     /// The times of the first and the last write that could be a part of a migration.
@@ -41,6 +45,11 @@ impl Overview {
         }
         let renames = write.notes.iter().filter(|note| note.kind() == NoteKind::TableRemoved);
         self.renamed_tables.extend(renames.map(|note| note.table.clone()));
+        for object in write.schema_events.iter().flat_map(|event| &event.removed) {
+            if is_virtual_table(&object.sql) {
+                self.removed_virtual_tables.extend(object.describe());
+            }
+        }
         if write.changes_schema() || copies_rows(write) || writes_journal(write) {
             self.period.get_or_insert((write.time_ms, write.time_ms)).0 = write.time_ms;
             self.find_new_tables(write);
@@ -87,10 +96,12 @@ impl Overview {
 
     /// The user's tables that have lost rows or values.
     pub(super) fn damaged_tables(&self) -> Vec<String> {
+        let removed = VirtualTables::of(&self.removed_virtual_tables);
         let damaged = self.changed_tables.iter().filter(|(name, has_losses)| {
             **has_losses
                 && !self.new_tables.contains(&name.to_ascii_lowercase())
                 && !is_migration_journal(name)
+                && !removed.needs_extension(name)
         });
         damaged.map(|(name, _)| name.clone()).collect()
     }

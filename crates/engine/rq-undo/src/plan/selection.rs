@@ -7,7 +7,7 @@ use rq_history::{
     document::{Refusal, UndoOutcome, UndoReport, UndoRequest},
     has_name,
 };
-use rq_sql::schema::is_migration_journal;
+use rq_sql::schema::{VirtualTables, is_migration_journal};
 
 use super::{goal::Goal, limits::UndoLimits, overview::Overview};
 use crate::{
@@ -225,6 +225,13 @@ impl Selection {
         }
         let has_losses =
             !restore_tables.is_empty() || write.notes.iter().any(rq_history::Note::hides_all_rows);
+
+        // A table of an extension cannot be restored alone. Only the history still has the
+        // definition of a dropped one; `rqctl` looks up the others.
+        let removed = VirtualTables::of(&self.overview.removed_virtual_tables);
+        if restore_tables.iter().any(|name| removed.needs_extension(name)) {
+            restore_tables.clear();
+        }
         Refusal {
             restore_index: has_losses.then(|| write.id.index - 1),
             restore_tables,

@@ -6,7 +6,7 @@ use rq_history::{
     WriteId,
     document::{Criteria, Refusal, UndoReport, UndoRequest},
 };
-use rq_sql::schema::is_migration_journal;
+use rq_sql::schema::{VirtualTables, is_migration_journal};
 use rq_undo::plan::advice::{Purpose, Way};
 
 use super::text;
@@ -20,6 +20,7 @@ pub(super) async fn explain(
     request: &UndoRequest,
     report: &UndoReport,
     ways: &[Way],
+    virtual_tables: &VirtualTables,
 ) -> String {
     let conflicts = report.tables.values().map(|table| table.conflicts).sum();
     let mut lines = vec![match &report.refusal {
@@ -51,7 +52,7 @@ pub(super) async fn explain(
     if let Some(refusal) = report.refusal.as_ref().filter(|_| ways.is_empty())
         && let Some(index) = refusal.restore_index
     {
-        lines.extend(restore_advice(context, refusal, index).await);
+        lines.extend(restore_advice(context, refusal, index, virtual_tables).await);
     }
     lines.join("\n")
 }
@@ -119,25 +120,46 @@ fn selecting_arguments(criteria: &Criteria) -> Vec<String> {
 }
 
 /// The last resort. A command is named only if the cluster's archive has its restore point.
-async fn restore_advice(context: &Context, refusal: &Refusal, index: u64) -> Vec<String> {
+async fn restore_advice(
+    context: &Context,
+    refusal: &Refusal,
+    index: u64,
+    virtual_tables: &VirtualTables,
+) -> Vec<String> {
     let index = index.to_string();
+    let needs_extension =
+        refusal.restore_tables.iter().any(|table| virtual_tables.needs_extension(table));
+    let tables = if needs_extension { &[][..] } else { &refusal.restore_tables };
+
     let mut lines = Vec::new();
+    if needs_extension {
+        lines.push(
+            "A table that needs an extension can be restored only with the whole database"
+                .to_owned(),
+        );
+    }
+
     let url = tokio::time::timeout(ARCHIVE_TIMEOUT, archive_with_point(context, &index)).await;
     if let Ok(Some(url)) = url {
-        let tables: Vec<_> =
-            refusal.restore_tables.iter().flat_map(|table| ["--table", table]).collect();
+        let options: Vec<_> = tables.iter().flat_map(|table| ["--table", table]).collect();
         let command =
-            |words: &[&str]| context.command(&[words, &["--at", &index], &tables].concat());
+            |words: &[&str]| context.command(&[words, &["--at", &index], &options].concat());
         lines.push(format!("This shows what has changed since: {}", command(&["diff"])));
-        if !tables.is_empty() {
-            let restore = command(&["restore", "run", &url]);
+        let restore = command(&["restore", "run", &url]);
+        if needs_extension {
+            lines.push(format!(
+                "This brings the whole database back, but discards all later writes: {restore}"
+            ));
+        } else if !tables.is_empty() {
             lines.push(format!(
                 "This brings the tables back, but discards their later writes: {restore}"
             ));
         }
     }
+
+    let restored = if tables.is_empty() { "the data" } else { "single tables" };
     lines.push(format!(
-        "With a backup up to log entry {index}, restore run can bring single tables back; see: rqctl runbook roll-back"
+        "With a backup up to log entry {index}, restore run can bring {restored} back; see: rqctl runbook roll-back"
     ));
     lines
 }

@@ -14,6 +14,7 @@ use rq_history::{
     WriteId,
     document::{Refusal, UndoOutcome, UndoReport, UndoRequest},
 };
+use rq_sql::schema::VirtualTables;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Format, Report},
@@ -25,7 +26,10 @@ use rq_undo::plan::advice::ways;
 use serde_json::json;
 
 use super::{advice::explain, text};
-use crate::{Context, cli::Undo, cluster::wait_for_long_write};
+use crate::{
+    Context, cli::Undo, cluster::wait_for_long_write,
+    commands::restore::objects::definitions_of_cluster,
+};
 
 /// How long the leader may work on a request without sending anything.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -369,11 +373,23 @@ async fn stop(
         UndoOutcome::Unauthorized => Failure::new(Exit::Unauthorized, refusal.message),
         UndoOutcome::Unsupported => Failure::new(Exit::Incompatible, refusal.message),
         _ => {
+            // A user who may not read the schema gets the advice for ordinary tables.
+            let schema = Box::pin(definitions_of_cluster(client)).await.unwrap_or_default();
+            let virtual_tables = VirtualTables::of(&schema);
+
+            // The history has the rows of some shadow tables, but reverting those alone would
+            // corrupt their virtual table.
             let plan = async |request: &UndoRequest| {
+                if request.writes.tables.iter().any(|table| virtual_tables.needs_extension(table)) {
+                    return None;
+                }
                 Some(send(context, client, request).await.ok()?.report)
             };
             let ways = Box::pin(ways(request, report, plan)).await;
-            Failure::new(Exit::Refused, explain(context, request, report, &ways).await)
+            Failure::new(
+                Exit::Refused,
+                explain(context, request, report, &ways, &virtual_tables).await,
+            )
         }
     })
 }
