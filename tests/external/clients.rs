@@ -5,8 +5,7 @@
 
 use std::{
     env, fs,
-    io::{BufRead as _, BufReader, Write as _},
-    net::TcpStream,
+    io::{BufRead as _, BufReader},
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
     sync::{Mutex, PoisonError},
@@ -28,7 +27,6 @@ pub(crate) fn suites() -> Vec<Suite> {
             need: || need_go("golang_migrate"),
             run: golang_migrate,
         },
-        Suite { name: "clients::sqlite_vec", need: || need_python("sqlite_vec"), run: sqlite_vec },
         Suite {
             name: "clients::pyrqlite_starts_during_a_failover",
             need: need_pyrqlite,
@@ -124,25 +122,6 @@ fn gorqlite() {
 fn golang_migrate() {
     let mut scenario = Command::new(place("golang_migrate").join("scenario"));
     run(scenario.arg(source("golang_migrate").join("migrations")));
-}
-
-/// A third-party extension that writes to blobs incrementally. It is installed like a client library.
-fn sqlite_vec() {
-    let mut python = Command::new(place("sqlite_vec").join("venv/bin/python"));
-    let ask = "import importlib.util as u; print(u.find_spec('sqlite_vec').submodule_search_locations[0], end='/vec0.so')";
-    let library = String::from_utf8(python.args(["-c", ask]).output().unwrap().stdout).unwrap();
-    let mut cluster =
-        Cluster::builder(3).flags(["-record-changes", "-extensions-path", &library]).start();
-    let node = cluster.node(cluster.a_follower());
-    node.execute(r#"["CREATE VIRTUAL TABLE v USING vec0(e float[2])", "CREATE TABLE last(a)"]"#);
-    node.execute(r#"["INSERT INTO v(rowid, e) VALUES(1, '[0,1]'), (2, '[1,0]')", "INSERT INTO last VALUES(1)"]"#);
-    assert_eq!(node.value("SELECT rowid FROM v WHERE e MATCH '[0.9,0.1]' AND k = 1"), 2);
-    let mut stream = TcpStream::connect(node.http_addr()).unwrap();
-    stream.write_all(b"GET /db/changes?since=1 HTTP/1.0\r\n\r\n").unwrap();
-    let mut lines = BufReader::new(stream).lines().map(Result::unwrap);
-    let entry = lines.find(|line| line.contains(r#""table":"last""#)).unwrap();
-    assert!(!entry.contains("DELETE"), "a row was not deleted");
-    cluster.assert_equal_images();
 }
 
 fn python_scenario(name: &str) -> Command {

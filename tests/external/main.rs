@@ -25,6 +25,9 @@ mod libsql;
 /// Migration tools, with a bad migration that is undone.
 mod migration_tools;
 
+/// Vector search with the real sqlite-vec: `clients/sqlite_vec`.
+mod vectors;
+
 /// The console in a browser: `console/*`.
 mod console;
 
@@ -163,6 +166,7 @@ fn main() -> ExitCode {
         libsql::suites(),
         generated_clients::suites(),
         migration_tools::suites(),
+        vectors::suites(),
         console::suites(),
         local_reads::suites(),
         exports::suites(),
