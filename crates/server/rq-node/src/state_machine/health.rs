@@ -7,7 +7,8 @@
 //! |---|---|
 //! | May the data be read at any level? | [`Health::admit_read`] |
 //! | May a write be proposed? | [`Health::admit_write`] |
-//! | Does the data fall behind because of a fault? | [`Health::apply_fault`] |
+//! | Does a fault keep entries from being applied? | [`Health::apply_fault`] |
+//! | May the data lack acknowledged writes? | [`Health::falls_behind`] |
 //! | May the leader's jobs wait for this node? | [`Health::apply_state`] |
 //! | Should another node be the leader? | [`Health::disk`] |
 //!
@@ -347,6 +348,16 @@ impl Health {
             }
             fault @ (Fault::ApplyStalled(_) | Fault::LogHangs) => Some(fault.to_string()),
         }
+    }
+
+    /// Whether this node's data may lack acknowledged writes, although the node has a leader.
+    pub(crate) fn falls_behind(&self, is_leader: bool) -> bool {
+        // A leader acknowledges nothing that it has not applied. It keeps leading with a hung log
+        // only if no other node would do better, so its mounts have nowhere else to go.
+        if is_leader && matches!(self.fault(), Some(Fault::LogHangs)) {
+            return self.awaits_copy();
+        }
+        self.apply_fault().is_some() || self.awaits_copy()
     }
 
     /// Whether this node can apply writes, apart from the snapshots that it may need.

@@ -356,10 +356,11 @@ impl Reads {
         let Some(freshness) = read.freshness.filter(|freshness| !freshness.is_zero()) else {
             return Ok(());
         };
-        if self.state.health.apply_fault().is_some() || self.state.health.awaits_copy() {
+        let is_leader = self.replication.consensus.leads();
+        if self.state.health.falls_behind(is_leader) {
             return Err(Error::StaleRead);
         }
-        if self.replication.consensus.leads() {
+        if is_leader {
             return Ok(());
         }
         let fresh = self

@@ -90,7 +90,7 @@ impl Mounts {
             return Ok(Some(Outcome::rejected(RejectionKind::OtherCluster, message)));
         }
         let health = &self.state.health;
-        if health.is_outvoted() || health.awaits_copy() || health.apply_fault().is_some() {
+        if health.is_outvoted() || health.falls_behind(self.replication.consensus.leads()) {
             return Err(Error::NotReady);
         }
         if self.replication.consensus.rules() >= RULES_5 {

@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use rq_mount_protocol::{Action, MountCall, Origin, Outcome, Renewal};
 use rq_sql::Statement;
 
 use crate::{
@@ -28,8 +29,13 @@ struct FillableCluster {
 impl FillableCluster {
     /// Starts the cluster with the first node as the leader, and a table with one row on every node.
     async fn new() -> Self {
+        Self::of(&["a", "b", "c"]).await
+    }
+
+    /// Like [`Self::new`], with these nodes. The first one must be `a`.
+    async fn of(names: &[&str]) -> Self {
         let mut tight = Self { cluster: Cluster::new(), disks: Vec::new() };
-        for (seed, name) in (1..).zip(["a", "b", "c"]) {
+        for (seed, name) in (1..).zip(names.iter().copied()) {
             let disks = Disks::new();
             let environment = Environment {
                 execution: rq_storage::Execution::Threads,
@@ -292,6 +298,32 @@ async fn a_follower_whose_log_hangs_is_unready_until_its_disk_responds() {
 
     assert!(matches!(readiness, Err(crate::Unready::Fault(reason)) if reason.contains("disk")));
     until("the follower is ready again", || follower.is_ready()).await;
+    tight.cluster.close().await;
+}
+
+/// A refused renewal would stop a hosted application, which no other node could serve.
+#[tokio::test(start_paused = true)]
+async fn the_only_voter_serves_mounts_and_fresh_reads_while_its_log_hangs() {
+    use_threads();
+    let tight = FillableCluster::of(&["a"]).await;
+    let node = tight.node(0);
+    tight.world(0).hold_log(true);
+    let writer = node.clone();
+    let waiting = tokio::spawn(async move { insert(&writer, 2).await });
+    until("the hang is reported", || node.status().impairments == [Impairment::LogHangs]).await;
+
+    let read = Request::query(vec![Statement::new("SELECT 1")], Level::None);
+    let read = Request { freshness: Some(TEST_TIMEOUT), ..read };
+    let read_result = node.run(read, &route()).await.map(drop);
+    let renewal = Renewal { host: "host".to_owned(), ..Renewal::default() };
+    let origin = Origin { mount: 1, ..Origin::default() };
+    let call = MountCall { origin, action: Some(Action::Renew(renewal)) };
+    let reply = node.mount_call(call, &route()).await;
+    tight.world(0).hold_log(false);
+
+    assert_eq!(read_result, Ok(()));
+    assert!(matches!(reply.unwrap().outcome, Some(Outcome::Leases(_))));
+    drop(waiting.await.unwrap());
     tight.cluster.close().await;
 }
 
