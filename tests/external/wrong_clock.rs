@@ -1,6 +1,6 @@
 //! What a wrong clock does to certificates and to restore points, and what the tools say about it.
 
-use std::{thread, time::Duration};
+use std::{process::Command, thread, time::Duration};
 
 use jiff::Timestamp;
 use rq_archive::{Archive, At, Error};
@@ -59,7 +59,7 @@ fn restore_by_time() {
         let clock = FakeClock::create(directory.path(), "clock").unwrap();
         let location = directory.path().join("archive").display().to_string();
         let node = Node::builder().flags(["-archive", &location]);
-        let node = clock
+        let mut node = clock
             .variables()
             .iter()
             .fold(node, |node, (name, value)| node.variable(name, value))
@@ -72,7 +72,7 @@ fn restore_by_time() {
             thread::sleep(Duration::from_millis(10));
             (node.get("/status").json()["archive"]["txid"].as_u64().unwrap(), Timestamp::now())
         };
-        let plan = |at| Archive::open(&location).unwrap().catalog().unwrap().plan(at);
+        let plan = |archive: &str, at| Archive::open(archive).unwrap().catalog().unwrap().plan(at);
         let before = write();
         write();
         clock.set(offset);
@@ -81,20 +81,27 @@ fn restore_by_time() {
         let corrected = write();
 
         // The refusal must outlast the moment at which real time passes the wrong one.
-        let misdated = plan(At::Latest).unwrap().point.time;
+        let misdated = plan(&location, At::Latest).unwrap().point.time;
         wait_until("the clock has caught up", || Timestamp::now() > misdated);
         let after = write();
         write();
 
-        for (txid, time) in [before, after] {
-            assert_eq!(plan(At::Time(time)).unwrap().point.txid, txid, "{offset}");
-        }
-        for (txid, time) in [wrong, corrected] {
-            match plan(At::Time(time)) {
-                Err(Error::Misdated(_)) => {}
-                found => assert_eq!(found.unwrap().point.txid, txid, "{offset}"),
+        // The files of a copy have new modification times.
+        node.kill();
+        let copy = format!("{location}-copy");
+        assert!(Command::new("cp").args(["-R", &location, &copy]).status().unwrap().success());
+
+        for archive in [&location, &copy] {
+            for (txid, time) in [before, after] {
+                assert_eq!(plan(archive, At::Time(time)).unwrap().point.txid, txid, "{offset}");
             }
-            assert_eq!(plan(At::Txid(txid)).unwrap().point.txid, txid);
+            for (txid, time) in [wrong, corrected] {
+                match plan(archive, At::Time(time)) {
+                    Err(Error::Misdated(_)) => {}
+                    found => assert_eq!(found.unwrap().point.txid, txid, "{archive}, {offset}"),
+                }
+                assert_eq!(plan(archive, At::Txid(txid)).unwrap().point.txid, txid);
+            }
         }
     }
 }

@@ -98,11 +98,16 @@ impl Catalog {
         let next = self.point(*txid)?;
 
         // A clock that has gone back to before the whole archive says nothing about its points.
-        let oldest = self.files.iter().map(|file| file.stored).min();
-        let mut periods = self.head.iter().flat_map(|head| &head.misdated);
-        let is_recorded = periods.any(|period| {
-            oldest <= Some(period.since) && period.since < next.time && next.time <= period.until
-        });
+        let periods = self.head.iter().flat_map(|head| &head.misdated);
+        let latest_start = periods
+            .filter(|period| period.since < next.time && next.time <= period.until)
+            .map(|period| period.since)
+            .max();
+        let is_recorded = match latest_start {
+            Some(start) => self.has_begun_by(start)?,
+            None => false,
+        };
+
         // The writer notices the correction of its clock only at its next point.
         let is_in_future = next.time.duration_since(Timestamp::now()) > SKEW_MAX;
 
@@ -114,6 +119,17 @@ impl Catalog {
             )));
         }
         Ok(())
+    }
+
+    /// Whether the archive has a file or a restore point that is at least as old as `time`.
+    fn has_begun_by(&self, time: Timestamp) -> Result<bool, Error> {
+        if self.files.iter().any(|file| file.stored <= time) {
+            return Ok(true);
+        }
+
+        // The files of a copied archive have the time of the copy.
+        let Some((first, _)) = self.steps.range(1..).next() else { return Ok(false) };
+        Ok(self.point(*first)?.time <= time)
     }
 
     /// Like [`Self::expired`], by the earlier of `now` and the store's clock. Also returns that time.
