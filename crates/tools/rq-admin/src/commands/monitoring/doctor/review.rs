@@ -152,7 +152,7 @@ fn voters(cluster: &Cluster) -> Problem {
             Problem::new("a single voter cannot tolerate a failure", advice)
                 .rated(Check::Voters, Severity::Warning)
         }
-        3.. if !rq_health::links::Links::of(cluster).are_all_good() => {
+        3.. if has_broken_link_between_voters(cluster) => {
             let tolerated = counted(cluster.tolerated_failures(), "failure");
             let what = format!("with their broken links, {count} voters tolerate {tolerated}");
             Problem::new(what, "correct the problems that rqctl status reports")
@@ -166,6 +166,14 @@ fn voters(cluster: &Cluster) -> Problem {
         }
         _ => passed(Check::Voters, format!("{count} voters tolerate {tolerated}")),
     }
+}
+
+/// Only voters that respond count, because every link to a stopped node is broken.
+fn has_broken_link_between_voters(cluster: &Cluster) -> bool {
+    let voters =
+        cluster.members.iter().filter(|member| member.node.is_voter && member.state.is_ok());
+    let ids: Vec<_> = voters.map(|member| member.node.id.as_str()).collect();
+    rq_health::links::Links::of(cluster).broken_among(&ids).is_some()
 }
 
 /// Critical if other machines can reach the address at `pointer` on some node, otherwise a warning.

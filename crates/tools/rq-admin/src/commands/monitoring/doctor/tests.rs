@@ -77,6 +77,17 @@ fn the_number_of_voters_is_rated() {
 }
 
 #[test]
+fn only_a_broken_link_between_responding_voters_is_blamed() {
+    let blames_link_to = |id: &str| {
+        let links = json!({ "1": [{ "to": id, "traffic": "entries", "cause": "refused" }] });
+        let path = format!("mux.{}", rq_health::links::STATUS_KEY);
+        review(3, 1, &[(&path, links)]).concat().contains("with their broken links")
+    };
+    assert!(blames_link_to("2"));
+    assert!(!blames_link_to("9"));
+}
+
+#[test]
 fn a_disk_without_space_for_a_copy_endangers_repairs_and_snapshots() {
     let findings = review(3, 1, &[("store.dir_free", json!(900_000_000))]);
     assert_only(&findings[..1], "critical disk: node 1 has 900 MB free, and a repair");
