@@ -18,7 +18,7 @@ use crate::{
     failure::{HranaError, OUTCOME_UNKNOWN},
     memory::EXHAUSTED,
     request::{Sql, Stmt, has_commit},
-    streams::{HranaStream, STORED_TEXT_OVERHEAD},
+    streams::HranaStream,
 };
 
 /// How many SQL texts a stream may store. `@libsql/client` stores up to 30, of up to 15,000 bytes each.
@@ -78,12 +78,13 @@ impl Runner<'_> {
             let message = format!("a stream stores at most {STORED_BYTES_MAX} bytes of SQL");
             return Err(HranaError::new("SQL_STORE_TOO_LARGE", message));
         }
+
+        let classified = SessionSql::new(sql);
         self.stream.update_reservation();
-        if !self.stream.memory.grow(sql.len() + STORED_TEXT_OVERHEAD, self.context.caller.may_write)
-        {
+        if !self.stream.memory.grow(classified.memory_bytes(), self.context.caller.may_write) {
             return Err(HranaError::new("UNAVAILABLE", format!("{EXHAUSTED}; try again later")));
         }
-        self.stream.stored.insert(id, SessionSql::new(sql));
+        self.stream.stored.insert(id, classified);
         self.stream.stores_commit |= has_commit(sql);
         Ok(())
     }

@@ -30,8 +30,6 @@ use crate::{
     proof::InTransaction,
 };
 
-/// The bytes that a stored text takes in addition to its length.
-pub(crate) const STORED_TEXT_OVERHEAD: usize = 64;
 /// For how many expired streams the node remembers that their transactions were rolled back.
 const EXPIRED_MAX: usize = 4096;
 /// For how many aborted transactions the node accepts a ROLLBACK with the previous baton.
@@ -50,8 +48,7 @@ pub(crate) struct HranaStream {
 impl HranaStream {
     /// Sets the reservation to what the stream holds between two statements.
     pub(crate) fn update_reservation(&mut self) {
-        let stored: usize =
-            self.stored.values().map(|sql| sql.text().len() + STORED_TEXT_OVERHEAD).sum();
+        let stored: usize = self.stored.values().map(SessionSql::memory_bytes).sum();
         self.memory.set(stored + self.session.memory_bytes());
     }
 }

@@ -79,6 +79,19 @@ impl SessionSql {
         &self.intent
     }
 
+    /// The memory that the text and its intent take, in bytes.
+    pub fn memory_bytes(&self) -> usize {
+        let copied_bytes = match &self.intent {
+            Intent::Savepoint(name) | Intent::Release(name) | Intent::RollbackTo(name) => {
+                name.len()
+            }
+            Intent::ForeignKeys(Some(value)) => value.len(),
+            Intent::Setting(name, value) => name.len() + value.len(),
+            _ => 0,
+        };
+        size_of::<Self>() + self.text.len() + copied_bytes
+    }
+
     /// The statement with these values for its parameters, by position.
     pub fn with_values(&self, values: Vec<Value>) -> SessionStatement {
         let statement = Statement::with(self.text.clone(), values);
@@ -214,6 +227,13 @@ fn value(sql: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_copy_of_a_name_counts_as_memory() {
+        let name = "a".repeat(1000);
+        assert!(SessionSql::new(format!("SAVEPOINT {name}")).memory_bytes() > 2000);
+        assert!(SessionSql::new(format!("SELECT {name}")).memory_bytes() < 2000);
+    }
 
     #[test]
     fn control_statements_and_settings_are_recognized() {
