@@ -176,6 +176,12 @@ pub fn is_lack_of_resources(message: &str) -> bool {
         .any(|cause| message.contains(cause))
 }
 
+/// The first problem in a row of the integrity check. SQLite reports all problems of the B-trees in
+/// one row, below a heading.
+pub fn first_problem(row: &str) -> &str {
+    row.lines().find(|line| !line.starts_with("***")).unwrap_or(row)
+}
+
 /// The name of the table, if a problem of the integrity check comes from a full-text module. The
 /// pages of its index are checked like those of any table.
 pub fn stale_search_table(problem: &str) -> Option<&str> {

@@ -241,6 +241,17 @@ fn rows_that_violate_a_later_definition_are_recognized() {
 }
 
 #[test]
+fn the_heading_above_the_problems_of_the_pages_is_skipped() {
+    let connection = database(
+        "PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE name = 'by_name';
+         PRAGMA writable_schema = RESET",
+    );
+    let row = problems(&connection).remove(0);
+    assert!(row.lines().count() > 1, "{row}");
+    assert!(messages::first_problem(&row).contains("never used"), "{row}");
+}
+
+#[test]
 fn an_index_that_does_not_match_its_rows_is_named() {
     for (definition, phrase) in [
         ("INDEX by_value ON item(value + 1)", "missing from index"),

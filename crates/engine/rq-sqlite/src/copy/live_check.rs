@@ -10,6 +10,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use rq_sql::sqlite_messages::first_problem;
 use rq_sync::lock;
 use rusqlite::Connection;
 
@@ -140,11 +141,6 @@ fn find_owners(
         }
     }
     Ok(owners)
-}
-
-/// SQLite reports all problems of the B-trees in one row, below a heading.
-fn first_problem(message: &str) -> &str {
-    message.lines().find(|line| !line.starts_with("***")).unwrap_or(message)
 }
 
 fn unfinished(error: &AdoptError) -> LocalError {
