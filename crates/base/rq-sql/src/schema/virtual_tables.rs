@@ -21,6 +21,8 @@ pub struct VirtualTables {
 struct VirtualTable {
     name: String,
     module: String,
+    /// The lowercase name of the table from which a full-text index reads its rows.
+    content: Option<String>,
 }
 
 /// The virtual table to which a shadow table belongs.
@@ -39,8 +41,9 @@ pub enum Evidence {
     BuiltIn,
     /// An extension whose tables we know uses the name.
     KnownExtension,
-    /// The name only begins with that of an extension's virtual table. The table may be the
-    /// user's, so a tool must not skip or change it without saying so.
+    /// The name only begins with that of an extension's virtual table, or the user has given a
+    /// reserved name to the content of a full-text index. The table may be the user's, so a tool
+    /// must not skip or change it without saying so.
     Guess,
 }
 
@@ -52,10 +55,14 @@ impl VirtualTables {
             let key = object.name.to_ascii_lowercase();
             if object.kind == ObjectKind::View {
                 found.views.insert(key);
-            } else if let Some(module) =
-                TableDefinition::parse(&object.sql).and_then(|table| table.module)
+            } else if let Some(definition) = TableDefinition::parse(&object.sql)
+                && let Some(module) = definition.module.clone()
             {
-                found.tables.insert(key, VirtualTable { name: object.name.clone(), module });
+                let content =
+                    definition.module_option("content").map(|name| name.to_ascii_lowercase());
+                found
+                    .tables
+                    .insert(key, VirtualTable { name: object.name.clone(), module, content });
             }
         }
         found
@@ -71,7 +78,10 @@ impl VirtualTables {
         // Both the owner's name and the suffix may contain underscores. The longest name wins.
         table.rmatch_indices('_').find_map(|(position, _)| {
             let owner = self.tables.get(&table[..position])?;
-            let evidence = evidence(&owner.module, &table[position + 1..])?;
+            let mut evidence = evidence(&owner.module, &table[position + 1..])?;
+            if owner.content.as_ref() == Some(&table) {
+                evidence = Evidence::Guess;
+            }
             Some(Owner { name: &owner.name, evidence })
         })
     }
@@ -109,14 +119,13 @@ fn evidence(module: &str, suffix: &str) -> Option<Evidence> {
         return Some(Evidence::Guess);
     }
 
-    // sqlite-vec numbers the tables of its columns with two digits. A later version may add kinds.
+    // sqlite-vec numbers the tables of its columns with two digits.
     let stem = suffix.trim_end_matches(|character: char| character.is_ascii_digit());
     match (stem, suffix.len() - stem.len()) {
         ("auxiliary" | "chunks" | "info" | "rowids", 0)
         | ("metadatachunks" | "metadatatext" | "vector_chunks", 2) => {
             Some(Evidence::KnownExtension)
         }
-        (_, 2) => Some(Evidence::Guess),
         _ => None,
     }
 }
@@ -152,6 +161,11 @@ mod tests {
             virtual_table("items", "other"),
             virtual_table("items_search", "fts5"),
             virtual_table("words", "fts4"),
+            object(
+                ObjectKind::Table,
+                "notes",
+                "CREATE VIRTUAL TABLE @ USING fts5(a, content='Notes_content')",
+            ),
             object(ObjectKind::View, "words_content", "CREATE VIEW @ AS SELECT 1"),
             object(ObjectKind::Table, "plain", "CREATE TABLE @ (a)"),
         ];
@@ -160,12 +174,14 @@ mod tests {
             ("my \"vectors\"_VECTOR_chunks01", Some(("My \"Vectors\"", Evidence::KnownExtension))),
             ("vec_metadatatext00", Some(("vec", Evidence::KnownExtension))),
             ("vec_rowids", Some(("vec", Evidence::KnownExtension))),
-            ("vec_new_kind00", Some(("vec", Evidence::Guess))),
+            ("vec_log_2026_12", None),
             ("vec_archive", None),
             ("vec_archive_2024", None),
             ("items_archive", Some(("items", Evidence::Guess))),
             ("items_search", None),
             ("items_search_data", Some(("items_search", Evidence::BuiltIn))),
+            ("notes_content", Some(("notes", Evidence::Guess))),
+            ("notes_data", Some(("notes", Evidence::BuiltIn))),
             ("words_archive", None),
             ("words_content", None),
             ("plain_data", None),
