@@ -217,6 +217,7 @@ fn the_advice_of_undo_brings_vectors_back(desk: &Desk, node: &Node) {
 
     // The ordinary table of a write can still be reverted.
     let refusal = refusal_of(&["DELETE FROM embeddings", "DELETE FROM [My Items_archive]"]);
+    assert!(refusal.contains("This brings the whole database back"), "{refusal}");
     run_confirmed(desk, after(&refusal, "only the rows of My Items_archive, run: "));
     assert_eq!(node.value("SELECT text FROM [My Items_archive]"), "archived");
 

@@ -49,8 +49,10 @@ pub(super) async fn explain(
             lines.push(format!("If the later write {later} was wrong too, undo it first"));
         }
     }
-    if let Some(refusal) = report.refusal.as_ref().filter(|_| ways.is_empty())
+    // The ways above never bring back the rows of an extension's table.
+    if let Some(refusal) = &report.refusal
         && let Some(index) = refusal.restore_index
+        && (ways.is_empty() || concerns_extension(refusal, virtual_tables))
     {
         lines.extend(restore_advice(context, refusal, index, virtual_tables).await);
     }
@@ -119,6 +121,11 @@ fn selecting_arguments(criteria: &Criteria) -> Vec<String> {
     arguments
 }
 
+/// Whether one of the tables to restore needs an extension.
+fn concerns_extension(refusal: &Refusal, virtual_tables: &VirtualTables) -> bool {
+    refusal.restore_tables.iter().any(|table| virtual_tables.needs_extension(table))
+}
+
 /// The last resort. A command is named only if the cluster's archive has its restore point.
 async fn restore_advice(
     context: &Context,
@@ -127,8 +134,7 @@ async fn restore_advice(
     virtual_tables: &VirtualTables,
 ) -> Vec<String> {
     let index = index.to_string();
-    let needs_extension =
-        refusal.restore_tables.iter().any(|table| virtual_tables.needs_extension(table));
+    let needs_extension = concerns_extension(refusal, virtual_tables);
     let tables = if needs_extension { &[][..] } else { &refusal.restore_tables };
 
     let mut lines = Vec::new();
