@@ -192,6 +192,14 @@ fn only_the_whole_database_is_restored(desk: &Desk, node: &Node) {
     let restore = "rqctl restore run whole.db";
     desk.expect(&format!("{restore} --table embeddings"), 8, "needs an extension");
     desk.expect(&format!("{restore} --table embeddings_vector_chunks00"), 9, "has no table");
+
+    // A trigger that uses the vector table cannot be checked, and is not called broken.
+    let trigger = "CREATE TRIGGER forget AFTER DELETE ON last BEGIN
+        DELETE FROM embeddings WHERE rowid = old.id; DELETE FROM [My Items_archive]; END";
+    node.execute(&json!([trigger]).to_string());
+    let plan = "rqctl restore plan whole.db --table 'My Items_archive'";
+    desk.expect(plan, 0, "it uses embeddings, which needs an extension");
+
     run_confirmed(desk, &format!("{restore} --table 'My Items_archive'"));
     run_confirmed(desk, restore);
     assert_eq!(node.value(SEARCH), "body 12");

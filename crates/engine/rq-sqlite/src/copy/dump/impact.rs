@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use rq_sql::{
-    schema::{ObjectKind, SchemaObject, compare_schemas, single_line},
+    schema::{ObjectKind, SchemaObject, VirtualTables, compare_schemas, single_line},
+    sqlite_messages::missing_table,
     token::{Token, tokens},
 };
 
@@ -51,6 +52,7 @@ impl RestoreImpact {
         let dependents: Vec<_> = kept.iter().copied().filter(|it| uses_any(it, &changed)).collect();
         impact.dependents = dependents.iter().copied().map(describe).collect();
 
+        let virtual_tables = VirtualTables::of(&restore.target_schema);
         let result = SchemaIndex::new([&restored[..], &kept].concat());
         let (target, source) =
             (SchemaIndex::new(&restore.target_schema), SchemaIndex::new(&source));
@@ -59,7 +61,7 @@ impl RestoreImpact {
         {
             for group in objects.chunks(OBJECTS_PER_MODEL) {
                 let origin = origin.map(|origin| model(origin, group)).transpose()?;
-                impact.check(group, origin.as_ref(), &model(&result, group)?);
+                impact.check(group, origin.as_ref(), &model(&result, group)?, &virtual_tables);
             }
         }
         for group in replaced.chunks(OBJECTS_PER_MODEL) {
@@ -77,6 +79,7 @@ impl RestoreImpact {
         objects: &[&SchemaObject],
         origin: Option<&SchemaModel>,
         result: &SchemaModel,
+        virtual_tables: &VirtualTables,
     ) {
         for object in objects {
             let before = origin.map_or([Ok(()), Ok(())], |origin| origin.check(object));
@@ -84,12 +87,25 @@ impl RestoreImpact {
                 ([Ok(()), _], [Err(error), _]) | ([_, Ok(())], [_, Err(error)]) => {
                     (&mut self.broken, error)
                 }
-                (_, [Err(error), _]) => (&mut self.unchecked, error),
+                (_, [Err(error), _]) => {
+                    (&mut self.unchecked, explain_unchecked(error, virtual_tables))
+                }
                 _ => continue,
             };
             list.push(format!("{} ({error})", describe(object)));
         }
     }
+}
+
+/// A model has no tables of extensions, so SQLite's message would call such a table missing.
+fn explain_unchecked(error: String, virtual_tables: &VirtualTables) -> String {
+    if let Some(name) = missing_table(&error) {
+        let name = name.strip_prefix("main.").unwrap_or(name);
+        if virtual_tables.needs_extension(name) {
+            return format!("it uses {name}, which needs an extension that only the nodes have");
+        }
+    }
+    error
 }
 
 /// Builds a model in which these objects can be checked.
