@@ -3,7 +3,7 @@
 
 mod google_adapter;
 
-use std::{fs, process::Command};
+use std::{fs, process::Command, sync::atomic::Ordering};
 
 use aws_lc_rs::hmac;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -137,6 +137,7 @@ fn minio_as_google() {
         "bucket": "copies", "credentials_path": desk.name("account.json"),
     } });
     Cloud { desk, bucket: "gs://copies", variables, automatic }.stores_everything();
+    assert!(google_adapter::HAS_REFUSED_A_WRITE.load(Ordering::Relaxed), "no write met the limit");
 }
 
 /// A running store with an empty bucket.

@@ -3,7 +3,10 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -22,6 +25,9 @@ use tokio::{
 
 /// Google refuses more frequent writes to one name.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Whether an adapter has refused a write because of [`WRITE_INTERVAL`].
+pub(super) static HAS_REFUSED_A_WRITE: AtomicBool = AtomicBool::new(false);
 
 struct Adapter {
     /// The address of the store.
@@ -54,6 +60,7 @@ async fn respond(State(adapter): State<Arc<Adapter>>, request: Request) -> Respo
     let is_multipart = head.uri.query().is_some_and(|query| query.contains("uploadId"));
     let is_write = head.method == if is_multipart { Method::POST } else { Method::PUT };
     if is_write && adapter.was_just_written(&name) {
+        HAS_REFUSED_A_WRITE.store(true, Ordering::Relaxed);
         return StatusCode::TOO_MANY_REQUESTS.into_response();
     }
 
