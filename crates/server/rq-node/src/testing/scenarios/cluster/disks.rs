@@ -307,6 +307,20 @@ async fn the_only_voter_serves_mounts_and_fresh_reads_while_its_log_hangs() {
     use_threads();
     let tight = FillableCluster::of(&["a"]).await;
     let node = tight.node(0);
+    let renew = async || {
+        let renewal = Renewal { host: "host".to_owned(), ..Renewal::default() };
+        let origin = Origin { mount: 1, ..Origin::default() };
+        node.mount_call(MountCall { origin, action: Some(Action::Renew(renewal)) }, &route()).await
+    };
+
+    // The first lease needs a write.
+    let first_lease = async {
+        while renew().await.is_err() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(TEST_TIMEOUT, first_lease).await.unwrap();
+
     tight.world(0).hold_log(true);
     let writer = node.clone();
     let waiting = tokio::spawn(async move { insert(&writer, 2).await });
@@ -315,10 +329,7 @@ async fn the_only_voter_serves_mounts_and_fresh_reads_while_its_log_hangs() {
     let read = Request::query(vec![Statement::new("SELECT 1")], Level::None);
     let read = Request { freshness: Some(TEST_TIMEOUT), ..read };
     let read_result = node.run(read, &route()).await.map(drop);
-    let renewal = Renewal { host: "host".to_owned(), ..Renewal::default() };
-    let origin = Origin { mount: 1, ..Origin::default() };
-    let call = MountCall { origin, action: Some(Action::Renew(renewal)) };
-    let reply = node.mount_call(call, &route()).await;
+    let reply = renew().await;
     tight.world(0).hold_log(false);
 
     assert_eq!(read_result, Ok(()));
