@@ -131,7 +131,7 @@ pub(crate) struct BenchArguments {
     /// For `maintenance`, measures only `rqctl shrink`, which gets 2 and 20 times --megabytes.
     #[arg(long)]
     pub(crate) only_shrink: bool,
-    /// Skips the startup measurement with a large database.
+    /// Skips what needs a large database: the startup in `node`, the joins in `cluster`, and the searches in `history`.
     #[arg(long)]
     pub(crate) skip_large: bool,
     /// Uses this binary for the null server and the load generator, instead of building an optimized one.

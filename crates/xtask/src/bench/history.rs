@@ -50,7 +50,9 @@ pub(super) fn measure(bench: &Bench, is_quick: bool) -> Result<(), Failure> {
         measure_large_writes(&rqctl, &mut nodes, rows, &mut samples)?;
         measure_migrations(&rqctl, &nodes, rows, &mut samples)?;
     }
-    measure_searches(bench, &rqctl, rows, &mut samples)?;
+    if bench.scale.large_bytes > 0 {
+        measure_searches(bench, &rqctl, rows, &mut samples)?;
+    }
     let mut table = Table::new(&["figure", "median", "lowest", "highest"]);
     for (name, mut values) in samples.0 {
         values.sort_by(f64::total_cmp);
