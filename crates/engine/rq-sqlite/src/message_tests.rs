@@ -208,15 +208,17 @@ fn corruption_is_recognized() {
 }
 
 #[test]
+#[expect(unsafe_code, reason = "rusqlite has its own texts for result codes")]
 fn the_lack_of_resources_is_recognized() {
     let full = "PRAGMA max_page_count = 8; INSERT INTO parent VALUES (1, zeroblob(100000))";
     assert_recognizes(messages::is_lack_of_resources, &[full], &["SELECT absent"]);
 
     // These failures have the generic text of their result code.
     for code in [ffi::SQLITE_CANTOPEN, ffi::SQLITE_IOERR, ffi::SQLITE_NOMEM] {
-        #[expect(unsafe_code, reason = "rusqlite has its own texts for result codes")]
-        // SAFETY: SQLite returns a static string for any code.
-        let text = unsafe { CStr::from_ptr(ffi::sqlite3_errstr(code)) };
+        // SAFETY: The function accepts any code.
+        let pointer = unsafe { ffi::sqlite3_errstr(code) };
+        // SAFETY: SQLite has returned a static string.
+        let text = unsafe { CStr::from_ptr(pointer) };
         assert!(messages::is_lack_of_resources(text.to_str().unwrap()), "{text:?}");
     }
 }
