@@ -86,7 +86,8 @@ impl Database for SmallDisk {
         if is_restore_test() && self.interrupts.swap(false, SeqCst) {
             return Ok(Box::new(|| Err(PageReadError::Interrupted.into())));
         }
-        let (mut take_snapshot, reader) = (self.file.track(gently)?, Arc::clone(&self.reader));
+        let mut take_snapshot = self.file.track(gently)?;
+        let reader = Arc::clone(&self.reader);
         let reads_damage = is_restore_test() && self.has_damage.load(SeqCst);
         let reported_pages = Arc::clone(&self.reported_pages);
         Ok(Box::new(move || {

@@ -202,7 +202,8 @@ impl QueryControl {
             return stop.into_sql_error();
         }
         let limits = self.limits();
-        let (failed_allocations, bytes) = (limits.failed_allocations, limits.temporary_bytes);
+        let failed_allocations = limits.failed_allocations;
+        let bytes = limits.temporary_bytes;
         let disk_is_full = limits.refused_writes != disk_full::refused_writes();
         drop(limits);
         if error.primary() == ffi::SQLITE_FULL && !disk_is_full && bytes > 0 {

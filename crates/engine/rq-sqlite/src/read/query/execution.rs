@@ -261,7 +261,9 @@ fn transaction_lost() -> SqlError {
 
 /// Adds the reason to the error of a refused statement, if it adds to SQLite's message.
 fn explain_refusal(mut error: SqlError, refusal: Option<String>) -> SqlError {
-    if let Some(refusal) = refusal.filter(|_| error.kind == ErrorKind::NotAuthorized) {
+    if error.kind == ErrorKind::NotAuthorized
+        && let Some(refusal) = refusal
+    {
         error.message = format!("not authorized: {refusal}");
     }
     error
