@@ -1,7 +1,9 @@
 //! Keeps a voter from starting an election unless it can send entries to a majority.
 //!
 //! The proof needs fresh probes. A link counts as good for some seconds after a fault, and a
-//! useless winner would append an entry, and then refuse a capable voter its vote.
+//! useless winner would append an entry, and then refuse a capable voter its vote. All attempts of
+//! the same few seconds share one probe per link, because more would congest a slow link and delay
+//! the votes.
 //!
 //! If no voter can prove its links, a leader is still better than none, because it serves reads and
 //! leases. So a candidate needs no proof for a voter that has long been willing to elect it.
@@ -11,16 +13,30 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use futures_util::{
+    FutureExt as _, StreamExt as _,
+    future::{BoxFuture, Shared},
+    stream::FuturesUnordered,
+};
 use rq_health::links::Traffic;
 use rq_sync::lock;
 use tokio::time::Instant;
 
-use super::Links;
+use super::{Links, Target};
 
 /// After granting pre-votes for this many election timeouts, a voter counts without a proof. That
 /// is longer than a leader's silence, so leadership does not alternate if every link is broken.
 const UNPROVEN_TIMEOUTS: u32 = 4;
+
+/// Whether a voter has responded to a probe.
+type ProbeResult = Shared<BoxFuture<'static, bool>>;
+
+/// The latest probe with which a candidate has tried to prove a link.
+pub(super) struct Proof {
+    /// When the probe times out. Its success is valid until then too.
+    expires: Instant,
+    result: ProbeResult,
+}
 
 /// Since when each voter has been granting this node's pre-votes.
 #[derive(Debug, Default)]
@@ -56,8 +72,8 @@ impl Links {
             if target.traffic != Traffic::Entries || !voters.contains(&target.raft_id) {
                 continue;
             }
-            let probe = self.fresh_probe(&target, timeout);
-            probes.push(async move { (target.raft_id, probe.await.is_ok()) });
+            let result = self.prove_link(&target);
+            probes.push(async move { (target.raft_id, result.await) });
         }
 
         let deadline = Instant::now() + timeout;
@@ -69,6 +85,21 @@ impl Links {
             }
         }
         true
+    }
+
+    /// Probes a link, unless a recent probe has succeeded or is still in flight.
+    fn prove_link(&self, target: &Target) -> ProbeResult {
+        let now = Instant::now();
+        let mut proofs = lock(&self.proofs);
+        proofs.retain(|_, proof| now < proof.expires && proof.result.peek() != Some(&false));
+
+        let proof = proofs.entry(target.raft_id).or_insert_with(|| {
+            // The task lets the probe end even if no candidacy waits for it any more.
+            let probe = tokio::spawn(self.fresh_probe(target));
+            let result = probe.map(|response| matches!(response, Ok(Ok(_)))).boxed().shared();
+            Proof { expires: now + self.response_timeout(target), result }
+        });
+        proof.result.clone()
     }
 
     /// Records that a voter has granted a pre-vote for `term`, and returns whether that grant counts

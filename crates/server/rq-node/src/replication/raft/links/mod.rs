@@ -7,9 +7,10 @@
 //! # Rules
 //! 1. A voter *lacks a majority* if it cannot send entries to enough voters that store them. It
 //!    then reports `DiskState::Stuck`, so that no leader transfers leadership to it.
-//! 2. A leader that lacks a majority falls silent for a short time, so that the others can elect a
-//!    leader (`cluster::link_watch`). It cannot transfer leadership instead: openraft refuses a
-//!    target that lacks the last entry, and the leader may be unable to reach the only capable voter.
+//! 2. A leader without good links to a majority falls silent for a short time, so that the others
+//!    can elect a leader (`cluster::link_watch`). It cannot transfer leadership instead: openraft
+//!    refuses a target that lacks the last entry, and the leader may be unable to reach the only
+//!    capable voter. A follower's hung disk causes no silence, because it would stop any leader.
 //! 3. A candidate proves its links before it starts an election (`candidacy`). So the deposed leader
 //!    does not win again with its longer log.
 //! 4. A node is not ready while its work needs a broken link (`api/node/readiness.rs`).
@@ -53,6 +54,8 @@ pub(crate) struct Links {
     /// The term in which this leader sends no appends, and until when.
     silence: Mutex<Option<(u64, Instant)>>,
     grants: Mutex<candidacy::Grants>,
+    /// A candidate's recent probes, by Raft ID.
+    proofs: Mutex<BTreeMap<u64, candidacy::Proof>>,
     /// Notified when a link breaks or works again.
     pub(crate) changed: Notify,
 }
@@ -97,6 +100,7 @@ impl Links {
             broken_for_leader: Mutex::default(),
             silence: Mutex::default(),
             grants: Mutex::default(),
+            proofs: Mutex::default(),
             changed: Notify::new(),
         }
     }
@@ -146,6 +150,11 @@ impl Links {
             lock(&self.reports).values().any(|report| report.raft_id == voter && report.log_hangs)
         };
         is_voter && !self.is_majority(|voter| self.carries_entries(voter) && !log_hangs(voter))
+    }
+
+    /// Whether this node's links to a majority are good, whatever the disks of those voters do.
+    pub(crate) fn reaches_majority(&self) -> bool {
+        self.is_majority(|voter| self.carries_entries(voter))
     }
 
     /// Whether the link that carries log entries to this member is good.
@@ -245,7 +254,7 @@ impl Links {
     }
 
     /// Whether the leader of this term must send no append now, not even a heartbeat.
-    pub(super) fn is_silent(&self, term: u64) -> bool {
+    pub(crate) fn is_silent(&self, term: u64) -> bool {
         lock(&self.silence).is_some_and(|(silent, until)| silent == term && Instant::now() < until)
     }
 }

@@ -44,7 +44,7 @@ const TICK_MIN: Duration = Duration::from_millis(250);
 const SUSPECT_TICKS: u32 = 10;
 /// After this many ticks without bytes or a response, the link is broken.
 const BROKEN_TICKS: u32 = 18;
-/// The timeout of a probe on a new connection, in ticks.
+/// The timeout of a candidate's probe, and of one on a new connection, in ticks.
 const RESPONSE_TICKS: u32 = 8;
 /// The timeout of a probe on the link's lane, which may be queued after any amount of data.
 const QUEUED_TIMEOUT: Duration = Duration::from_hours(24);
@@ -286,17 +286,22 @@ impl Links {
     }
 
     /// Sends a probe that shows whether a link works now, whatever is known about it.
-    pub(super) fn fresh_probe(&self, target: &Target, timeout: Duration) -> Response {
+    pub(super) fn fresh_probe(&self, target: &Target) -> Response {
         match self.broken_link(target.raft_id, target.traffic) {
             Some(link) if link.cause == Cause::NoResponse => {
                 self.probe_on_new_connection(target, LARGE_PROBE_BYTES)
             }
-            _ => self.probe(target, timeout),
+            _ => self.probe(target, self.response_timeout(target)),
         }
     }
 
+    /// The timeout of a probe that is not expected to be queued after log entries.
+    pub(super) fn response_timeout(&self, target: &Target) -> Duration {
+        self.tick(target) * RESPONSE_TICKS
+    }
+
     fn probe_on_new_connection(&self, target: &Target, bytes: usize) -> Response {
-        let timeout = self.tick(target) * RESPONSE_TICKS;
+        let timeout = self.response_timeout(target);
         self.network.call_on_new_connection(self.probe_call(target, bytes, timeout))
     }
 

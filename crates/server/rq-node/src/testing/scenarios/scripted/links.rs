@@ -12,6 +12,7 @@ use rq_health::{
     Cluster, MemberStatus, Tone, Verdict,
     links::{Cause, STATUS_KEY, Traffic},
 };
+use rq_transport::Lane;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::{
@@ -22,8 +23,9 @@ use crate::{
         schedules::{
             clients::{execute, route},
             machine::Life,
-            network::LinkState::{
-                self, DropsEverything, DropsLargePackets, Fine, RefusesConnections,
+            network::{
+                Leg,
+                LinkState::{self, DropsEverything, DropsLargePackets, Fine, RefusesConnections},
             },
             script::{of_three, of_three_with, seconds},
             story::Story,
@@ -399,6 +401,28 @@ fn tier2_leadership_stays_if_no_leader_would_do_better() {
         let term = story.highest_term();
         seconds(60).await;
         assert_eq!(story.highest_term(), term, "node {leader} was replaced");
+    });
+}
+
+/// On a slow link, probes that pile up would delay each other and the votes without end.
+#[test]
+fn the_attempts_of_a_candidate_share_their_probes() {
+    of_three(&async |story| {
+        story.lead(0).await;
+        let [one, other] = [1, 2].map(|node| story.machines[node].address());
+        story.air.hold(&one, &other, Lane::Append, Leg::Request);
+        story.air.hold(&other, &one, Lane::Append, Leg::Request);
+        story.stop(0, false).await;
+        sleep(Duration::from_millis(1900)).await;
+
+        // One probe is the regular one.
+        assert_eq!(story.air.held_messages(&one, &other), 2);
+        assert_eq!(story.air.held_messages(&other, &one), 2);
+
+        story.air.release(&one, &other).await;
+        story.air.release(&other, &one).await;
+        seconds(2).await;
+        assert!(story.leader_writes().await);
     });
 }
 

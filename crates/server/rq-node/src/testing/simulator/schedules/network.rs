@@ -253,6 +253,11 @@ impl SimulatedNetwork {
         lock(&self.state).holds.insert((from.to_owned(), to.to_owned()), hold);
     }
 
+    /// The number of messages that are held back between two addresses.
+    pub(crate) fn held_messages(&self, from: &str, to: &str) -> usize {
+        lock(&self.state).holds[&(from.to_owned(), to.to_owned())].waiting.len()
+    }
+
     /// Ends a hold, and releases its messages in order, one per millisecond.
     pub(crate) async fn release(&self, from: &str, to: &str) {
         let link = (from.to_owned(), to.to_owned());
