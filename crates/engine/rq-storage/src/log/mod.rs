@@ -121,7 +121,7 @@ impl Salts {
 }
 
 /// The current extent and size of a log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogState {
     /// The index of the first record that can be read; equal to `next` if there is none.
     pub first: u64,

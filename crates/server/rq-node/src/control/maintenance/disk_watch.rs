@@ -52,6 +52,9 @@ const LEADERLESS_ELECTIONS: u32 = 4;
 const HUNG_ELECTIONS: u32 = 4;
 /// A disk that writes at least this fast is not stuck. Otherwise a large entry would depose each leader in turn.
 const SLOW_DISK_BYTES_PER_MS: u64 = 8 << 10;
+/// After the log, an entry's size is written this many more times: as a new segment of the log, to
+/// the WAL and to the database.
+const LATER_COPIES: u32 = 3;
 
 /// Monitors the disk, and transfers leadership if another voter's disk is healthier. Runs until the node stops.
 pub(crate) async fn watch(maintainer: Weak<Maintainer>) {
@@ -72,6 +75,10 @@ struct DiskWatch {
     flushes: u64,
     /// Since when writes have been pending, without any becoming durable.
     pending_since: Option<Instant>,
+    /// The time that was allowed for the size of the pending writes, at the last check.
+    allowance: Duration,
+    /// Until when the disk may be busy with applying the entries that have become durable.
+    busy_until: Option<Instant>,
     /// The consecutive checks that have found the log stuck. A paused process makes no checks.
     stuck_checks: u32,
     last_state: DiskState,
@@ -114,13 +121,19 @@ impl DiskWatch {
     /// Whether a write has been waiting for the disk for longer than `limit`, plus an allowance for its size.
     fn is_stuck(&mut self, state: &LogState, limit: Duration) -> bool {
         let now = Instant::now();
+        let allowance = Duration::from_millis(state.unflushed_bytes / SLOW_DISK_BYTES_PER_MS);
+        let last_allowance = std::mem::replace(&mut self.allowance, allowance);
         if state.unflushed_bytes == 0 || state.flushes != self.flushes {
+            let write_time = (now - self.pending_since.unwrap_or(now)).min(last_allowance);
+            self.busy_until = self.busy_until.max(Some(now + write_time * LATER_COPIES));
             self.flushes = state.flushes;
             self.pending_since = (state.unflushed_bytes > 0).then_some(now);
             return false;
         }
-        let allowance = Duration::from_millis(state.unflushed_bytes / SLOW_DISK_BYTES_PER_MS);
-        now > *self.pending_since.get_or_insert(now) + limit + allowance
+
+        // A small write may be queued after the copies of an earlier large one.
+        let pending_since = *self.pending_since.get_or_insert(now);
+        now > pending_since.max(self.busy_until.unwrap_or(pending_since)) + limit + allowance
     }
 
     /// Counts a check of the log, and returns whether the log hangs.
@@ -296,6 +309,24 @@ mod tests {
             is_due
         });
         due.collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_small_write_may_wait_until_an_earlier_large_one_is_applied() {
+        let mut watch = DiskWatch::default();
+        // The seconds since the last check, the flushes, the pending bytes, and the verdict.
+        for (seconds, flushes, unflushed_bytes, is_stuck) in [
+            (0, 1, 80 << 20, false),
+            (8, 2, 100, false),
+            (20, 2, 100, false),
+            (20, 2, 100, true),
+            (1, 3, 100, false),
+            (2, 3, 100, true),
+        ] {
+            tokio::time::advance(Duration::from_secs(seconds)).await;
+            let state = LogState { flushes, unflushed_bytes, ..LogState::default() };
+            assert_eq!(watch.is_stuck(&state, Duration::from_secs(1)), is_stuck, "{state:?}");
+        }
     }
 
     #[test]
