@@ -404,6 +404,7 @@ impl Health {
             impairments.push(Impairment::ApplyStalled { index, reason, remedy });
         }
         if conditions.apply_stalled.is_none()
+            && !conditions.log_hangs
             && let Some((entry, time)) = self.progress.slow_entry()
         {
             let (index, seconds, statement) = (entry.index, time.as_secs(), entry.statement());

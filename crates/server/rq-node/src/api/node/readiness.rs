@@ -60,7 +60,13 @@ impl Node {
     /// The local fault that prevents this node from applying committed entries, if any: a full disk, an I/O error, a lock
     /// held by another program.
     pub fn apply_fault(&self) -> Option<String> {
-        self.inner.state.health.apply_fault()
+        let health = &self.inner.state.health;
+        let fault = health.apply_fault()?;
+
+        // The only voter keeps serving while its disk is slow, because clients have no other leader.
+        let consensus = &self.inner.replication.consensus;
+        let voters = consensus.members().iter().filter(|member| member.voter).count();
+        health.falls_behind(voters == 1 && consensus.leads()).then_some(fault)
     }
 }
 

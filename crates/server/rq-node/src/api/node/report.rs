@@ -29,6 +29,7 @@ const LONG_WRITE: Duration = Duration::from_secs(1);
 const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Page statistics of the database file.
+#[derive(Default)]
 struct PageStatistics {
     page_size: u64,
     page_count: u64,
@@ -247,6 +248,11 @@ impl Inner {
 
     /// Queries a free reader. If there is none, or the database is closing, the statistics stay zero.
     fn page_statistics(&self) -> PageStatistics {
+        // A query would hang on the same disk, and the status must report that disk.
+        if self.state.health.log_hangs() {
+            return PageStatistics::default();
+        }
+
         let query_values = |sql: &str| {
             let statements = [Statement::new(sql)];
             let query = Query {

@@ -294,16 +294,41 @@ async fn a_follower_whose_log_hangs_is_unready_until_its_disk_responds() {
     insert_in_the_end(&tight.node(0), 2).await;
     until("the hang is reported", || follower.status().impairments == [Impairment::LogHangs]).await;
     let readiness = follower.check_ready(TEST_TIMEOUT, 0).await;
+    let page_count = follower.status().database.page_count;
     tight.world(1).hold_log(false);
 
+    assert_eq!(page_count, 0, "the status has queried the database on the hung disk");
     assert!(matches!(readiness, Err(crate::Unready::Fault(reason)) if reason.contains("disk")));
     until("the follower is ready again", || follower.is_ready()).await;
     tight.cluster.close().await;
 }
 
+/// Any other leader would need the same disk.
+#[tokio::test(start_paused = true)]
+async fn a_leader_keeps_leading_while_the_log_of_its_last_follower_hangs() {
+    use_threads();
+    let mut tight = FillableCluster::new().await;
+    tight.stop(2).await;
+    let leader = tight.node(0);
+    let links = &leader.inner().replication.consensus.links;
+    let term = links.leading_term().unwrap();
+
+    tight.world(1).hold_log(true);
+    let writer = leader.clone();
+    let waiting = tokio::spawn(async move { insert(&writer, 2).await });
+    until("the leader learns of the hang", || links.lacks_majority()).await;
+    let has_fallen_silent = until("the leader falls silent", || links.is_silent(term));
+    let silence = tokio::time::timeout(Duration::from_secs(5), has_fallen_silent).await;
+    tight.world(1).hold_log(false);
+
+    assert!(silence.is_err(), "the leader has fallen silent");
+    drop(waiting.await.unwrap());
+    tight.cluster.close().await;
+}
+
 /// A refused renewal would stop a hosted application, which no other node could serve.
 #[tokio::test(start_paused = true)]
-async fn the_only_voter_serves_mounts_and_fresh_reads_while_its_log_hangs() {
+async fn the_only_voter_is_ready_and_serves_mounts_and_fresh_reads_while_its_log_hangs() {
     use_threads();
     let tight = FillableCluster::of(&["a"]).await;
     let node = tight.node(0);
@@ -330,9 +355,11 @@ async fn the_only_voter_serves_mounts_and_fresh_reads_while_its_log_hangs() {
     let read = Request { freshness: Some(TEST_TIMEOUT), ..read };
     let read_result = node.run(read, &route()).await.map(drop);
     let reply = renew().await;
+    let readiness = node.check_ready(TEST_TIMEOUT, 0).await;
     tight.world(0).hold_log(false);
 
     assert_eq!(read_result, Ok(()));
+    assert_eq!(readiness, Ok(()));
     assert!(matches!(reply.unwrap().outcome, Some(Outcome::Leases(_))));
     drop(waiting.await.unwrap());
     tight.cluster.close().await;
