@@ -20,6 +20,8 @@ pub struct Mount {
     pub holds_lock: bool,
     /// Whether it has delayed a recent write noticeably.
     pub is_slow: bool,
+    /// Whether it has been catching up for a long time.
+    pub is_behind: bool,
     /// A problem that it reports.
     pub warning: Option<String>,
 }
@@ -36,7 +38,7 @@ pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
     let is_covered = !crate::applications::list(cluster).is_empty();
     let has_standby = mounts.iter().any(|mount| mount.role == "standby");
     let mut problems = Vec::new();
-    for Mount { host, path, role, is_slow, warning, .. } in mounts {
+    for Mount { host, path, role, is_slow, is_behind, warning, .. } in mounts {
         let name = format!("the mount of {path} on {host}");
         if let Some(warning) = warning {
             let advice = "correct the container, then restart the mount: rqctl runbook stuck-mount";
@@ -46,6 +48,11 @@ pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
             let advice = "check that host for a long write transaction, overload or a slow link, or mount it with \
                           --stale-reads: rqctl runbook stuck-mount";
             problems.push(Problem::new(format!("{name} is slow, and delays every write"), advice));
+        }
+        if is_behind && role == "catching-up" {
+            let advice = "unless it is downloading a large database, read its log: rqctl runbook stuck-mount";
+            problems
+                .push(Problem::new(format!("{name} has not caught up with the cluster"), advice));
         }
         if role == "active" && !has_standby && !is_covered {
             let advice = "run the same rqctl mount --exclusive on another host";

@@ -196,6 +196,8 @@ mod tests {
                 json!({ "owner": "user bob", "age": 3 }),
                 "user bob has frozen them",
             ),
+            ("1", "mounts", json!([{ "role": "catching-up" }]), "All is well"),
+            ("1", "mounts", json!([{ "role": "catching-up", "is_behind": true }]), "not caught up"),
             ("1", "awaits_restore", json!(true), "Writes are blocked"),
             ("1", "transactions", json!({ "oldest": [holder], "waiting": 1 }), "abort 7"),
             ("1", "transactions", json!({ "oldest": [holder], "waiting": 0 }), "All is well"),

@@ -12,6 +12,8 @@ use super::{
 
 /// How long a mount is reported as slow after it has delayed a write.
 const SLOW_REPORT: Duration = Duration::from_secs(10);
+/// A mount that is catching up for this long is reported as behind.
+const CATCH_UP_TIME: Duration = Duration::from_secs(30);
 /// This many restarts in a row are a loop.
 const LOOP_RESTARTS: u32 = 3;
 
@@ -32,6 +34,8 @@ pub struct MountStatus {
     pub holds_lock: bool,
     /// Whether the mount has delayed a recent write noticeably.
     pub is_slow: bool,
+    /// Whether the mount has been catching up for a long time.
+    pub is_behind: bool,
     /// A problem that the mount reports.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub warning: String,
@@ -207,6 +211,7 @@ impl LeaseTable {
             lag: last_change.saturating_sub(record.confirmed_index),
             holds_lock: lock_holder == Some(*id),
             is_slow: record.last_slow.is_some_and(|at| at.elapsed() < SLOW_REPORT),
+            is_behind: record.last_contact > record.last_ready + CATCH_UP_TIME,
             warning: record.renewal.warning.clone(),
         };
         let mut mounts: Vec<MountStatus> = present.map(describe).collect();

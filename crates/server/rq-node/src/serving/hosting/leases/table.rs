@@ -52,6 +52,8 @@ pub(super) struct MountRecord {
     read_lease_end: Option<Instant>,
     pub(super) confirmed_index: u64,
     pub(super) last_slow: Option<Instant>,
+    /// When the mount's copy was last recent, or else when this leader first heard of the mount.
+    pub(super) last_ready: Instant,
     pub(super) has_left: bool,
 }
 
@@ -148,6 +150,9 @@ impl LeaseTable {
         }
         record.renewal = renewal.clone();
         record.last_contact = Instant::now();
+        if renewal.is_ready {
+            record.last_ready = record.last_contact;
+        }
         if renewal.wants_read_lease {
             record.read_lease_end = Some(record.last_contact + READ_LEASE);
         }
@@ -161,6 +166,7 @@ impl LeaseTable {
             read_lease_end: self.registry.readers.contains(&mount).then(|| self.start + READ_LEASE),
             confirmed_index: 0,
             last_slow: None,
+            last_ready: Instant::now(),
             has_left: false,
         })
     }
