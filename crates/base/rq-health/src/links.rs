@@ -266,6 +266,14 @@ impl Cluster {
     }
 }
 
+/// Whether no other voter can forward requests to the leader, and those voters could elect another.
+fn can_do_without(cluster: &Cluster, links: &Links, leader: &str) -> bool {
+    let voters = cluster.members.iter().filter(|member| member.node.is_voter);
+    let mut others = voters.filter(|voter| voter.node.id != leader);
+    others.all(|voter| links.broken(&voter.node.id, leader, Traffic::Requests).is_some())
+        && cluster.votes_while_stopped(leader).spare().is_some()
+}
+
 /// Reports each broken link. A member that no other reaches is reported as unreachable instead.
 pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
     let links = Links::of(cluster);
@@ -285,6 +293,7 @@ pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
             }
 
             let mut what = link.describe(from);
+            let mut advice = link.cause.advice().to_owned();
             let mut severity = Severity::Warning;
             if leader == Some(from) && is_blocked {
                 what.push_str(". The leader cannot send writes to a majority, so no node is ready");
@@ -293,8 +302,12 @@ pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
                 what.push_str(&format!(". Node {to} receives no writes, and is not ready"));
             } else if leader == Some(to) && requests.is_some() {
                 what.push_str(&format!(". Node {from} cannot forward requests, and is not ready"));
+                if can_do_without(cluster, &links, to) {
+                    let drain = rq_text::command_line(&["rqctl", "node", "drain", to]);
+                    advice.push_str(&format!(". Meanwhile, move the leadership: {drain}"));
+                }
             }
-            problems.push(Problem::new(what, link.cause.advice()).rated(Check::Health, severity));
+            problems.push(Problem::new(what, advice).rated(Check::Health, severity));
         }
     }
     problems.sort_by_key(|problem| std::cmp::Reverse(problem.severity));

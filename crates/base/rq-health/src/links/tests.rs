@@ -57,6 +57,20 @@ fn either_end_of_a_broken_link_may_be_stopped_but_not_the_third_voter() {
 }
 
 #[test]
+fn a_drain_is_advised_if_no_voter_can_forward_requests_to_the_leader() {
+    for (cut_off, advises_drain) in [(&[1][..], false), (&[1, 2], true)] {
+        let mut cluster = cluster(3, "");
+        for &position in cut_off {
+            let Member { node, state, .. } = &mut cluster.members[position];
+            let links = json!([{ "to": "1", "traffic": "requests", "cause": "no_response" }]);
+            state.as_mut().unwrap().document["mux"][STATUS_KEY][&node.id] = links;
+        }
+        let advice = &crate::problems(&cluster)[0].advice;
+        assert_eq!(advice.ends_with("rqctl node drain 1"), advises_drain, "{advice}");
+    }
+}
+
+#[test]
 fn a_member_that_no_other_reaches_gets_one_line() {
     let mut cluster = cluster(3, "13 23");
     cluster.members[2].node.contact = Contact::Failed { error: "timed out".to_owned() };
