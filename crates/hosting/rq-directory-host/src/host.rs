@@ -425,6 +425,10 @@ impl DirectoryHost {
             .mounted()
             .and_then(|mounted| mounted.stall(STALL_MAX.max(self.options.lease * 2)))
         {
+            // The command cannot finish its work, so the standby need not wait for that.
+            if self.supervisor.is_ending() {
+                self.supervisor.abandon(&stall);
+            }
             self.supervisor.report_fault(stall);
         }
         if let Files::Open { syncer: process @ None, .. } = &mut self.files {

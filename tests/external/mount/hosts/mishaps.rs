@@ -4,6 +4,7 @@ use std::{
     fs,
     io::{self, Read as _, Write as _},
     net::{TcpListener, TcpStream},
+    sync::atomic::{AtomicBool, Ordering},
     thread,
     time::Duration,
 };
@@ -12,12 +13,13 @@ use rq_tests::{Mount, Node, Process, app, signal_process, wait_until};
 use rustix::process::Signal;
 
 use super::{IDLE, Kind, LEASE, Site, for_both, insert, starts, wait_for_start};
-use crate::mount::{assert_fails, connect, hosts, number};
+use crate::mount::{assert_fails, connect, hosts, number, shell};
 
 /// The scenarios run at once, because they mostly wait for timeouts.
 pub(crate) fn each_ends_with_its_cause_named() {
     thread::scope(|scope| {
         scope.spawn(a_host_whose_takeover_hangs_gives_way);
+        scope.spawn(a_host_whose_files_stall_gives_way_without_waiting_for_its_command);
         scope.spawn(a_deleted_cache_is_replaced);
         scope.spawn(a_read_beside_another_fails_without_the_agent);
         scope.spawn(no_command_starts_on_an_empty_cluster);
@@ -55,8 +57,9 @@ signal.pause()";
     });
 }
 
-/// Forwards a connection to the node, except for a takeover, which gets no response.
-fn forward(mut client: TcpStream, node: &str) -> io::Result<()> {
+/// Forwards a connection to the node. While `drops_files` is set, calls other than the renewals of
+/// `web2` get no response.
+fn forward(mut client: TcpStream, node: &str, drops_files: &AtomicBool) -> io::Result<()> {
     let mut server = TcpStream::connect(node)?;
     let (mut responses, mut to_client) = (server.try_clone()?, client.try_clone()?);
     thread::spawn(move || io::copy(&mut responses, &mut to_client));
@@ -65,14 +68,17 @@ fn forward(mut client: TcpStream, node: &str) -> io::Result<()> {
         let length = client.read(&mut buffer)?;
         // Only a renewal has the host's name.
         let request = &buffer[..length];
-        if !request.ends_with(b"\r\n\r\n") && !String::from_utf8_lossy(request).contains("web2") {
+        let passes =
+            request.ends_with(b"\r\n\r\n") || String::from_utf8_lossy(request).contains("web2");
+        if length == 0 || (drops_files.load(Ordering::Relaxed) && !passes) {
             return Ok(());
         }
         server.write_all(request)?;
     }
 }
 
-fn a_host_whose_takeover_hangs_gives_way() {
+/// Starts a site, and a proxy that runs [`forward`]. Also returns the address of that proxy.
+fn site_with_proxy(drops_files: &'static AtomicBool) -> (Site, [String; 1]) {
     let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
     let proxied = [proxy.local_addr().unwrap().to_string()];
     // No host can bypass the proxy through the advertised address.
@@ -83,9 +89,32 @@ fn a_host_whose_takeover_hangs_gives_way() {
     thread::spawn(move || {
         for client in proxy.incoming().flatten() {
             let address = address.clone();
-            thread::spawn(move || forward(client, &address));
+            thread::spawn(move || forward(client, &address, drops_files));
         }
     });
+    (site, proxied)
+}
+
+fn a_host_whose_files_stall_gives_way_without_waiting_for_its_command() {
+    static DROPS_FILES: AtomicBool = AtomicBool::new(false);
+    let (site, proxied) = site_with_proxy(&DROPS_FILES);
+    let script = format!("trap '' TERM; {IDLE}");
+    let mut active = site.kind.host(&proxied, &[LEASE, "--stop-timeout=1h"], &script).named("web2");
+    wait_for_start(active.launch(), 1);
+    let standby = site.host("web1", &[], IDLE);
+
+    DROPS_FILES.store(true, Ordering::Relaxed);
+    let database = active.database();
+    let writer = thread::spawn(move || shell(&database, "CREATE TABLE t (x)"));
+    active.wait_for("file operations are waiting for the cluster");
+    wait_for_start(&standby, 1);
+    writer.join().unwrap().unwrap_err();
+    assert_eq!(insert(&standby), 1);
+}
+
+fn a_host_whose_takeover_hangs_gives_way() {
+    static DROPS_FILES: AtomicBool = AtomicBool::new(true);
+    let (site, proxied) = site_with_proxy(&DROPS_FILES);
     let first = site.host("web1", &[], IDLE);
     first.wait_for("Mounted");
     let mut second = site.kind.host(&proxied, &[LEASE], IDLE).named("web2");

@@ -178,6 +178,11 @@ impl Supervisor {
         self.lifecycle.has_lease()
     }
 
+    /// Whether the command has been asked to exit, or has exited.
+    pub fn is_ending(&self) -> bool {
+        self.lifecycle.is_ending()
+    }
+
     /// Whether this process exits once its files are closed.
     pub fn is_exiting(&self) -> bool {
         self.lifecycle.result.is_some()
