@@ -135,7 +135,7 @@ impl Site {
 
     /// Runs the commands with which `init` or `tls renew` has advised to copy files to the hosts.
     pub(super) fn copy_files(&self, printed: &str) {
-        for line in printed.lines().filter(|line| line.starts_with("   scp ")) {
+        for line in printed.lines().filter(|line| line.contains(" scp -")) {
             self.run(line);
         }
     }

@@ -34,7 +34,7 @@ impl Host {
         let tools = r#"
             scp() { local to=${@: -1}; cp "${@:1:$#-1}" "$ROOT/home/${to#*:}"; }
             ssh() (cd "$ROOT/home" && sh -c "sudo() { \"\$@\"; }; systemctl() { :; }
-                $(sed "s, /etc/, $ROOT/etc/,g; s, /var/, $ROOT/var/,g; s, -o rq -g rq,,g" <<< "$3")")
+                $(sed "s, /etc/, $ROOT/etc/,g; s, /var/, $ROOT/var/,g; s, -o rq -g rq,,g" <<< "${@: -1}")")
         "#;
         let mut shell = Command::new("bash");
         shell.args(["-c", &format!("{tools}{command}")]).env("ROOT", self.0.path());
@@ -94,6 +94,19 @@ fn printed_commands_install_only_over_their_own_cluster() {
         }
         host.accepts(&other, &replace);
     }
+}
+
+#[test]
+fn a_renewal_leaves_the_files_in_the_home_directory_alone() {
+    let host = Host::new();
+    let workstation = home();
+    host.accepts(&workstation, &Host::command(&workstation, "init db1"));
+    host.write("home/node.pem", "another cluster's");
+
+    let renewal = Host::command(&workstation, "tls renew --dir prod");
+    assert_eq!(host.run(&workstation, &renewal).code, Some(0));
+    assert_eq!(read(&host.0, "etc/rq/node.pem"), read(&workstation, "prod/db1/node.pem"));
+    assert_eq!(read(&host.0, "home/node.pem"), "another cluster's");
 }
 
 #[test]

@@ -19,6 +19,10 @@ const IDENTIFYING_SECRETS: [&str; 2] = [SECRET, "node.password"];
 /// How many digits of a secret's SHA-256 identify a cluster.
 const FINGERPRINT_DIGITS: usize = 8;
 
+/// The directory in the home of the `ssh` user through which files are copied. The home itself may
+/// have files of the same names, such as another cluster's `ca.pem`.
+const STAGING: &str = "rq-update";
+
 /// One indented line for each remote host that has some of these files, each after a line break.
 pub(crate) fn commands(changed: &[PathBuf]) -> String {
     let mut hosts = BTreeMap::<_, Vec<_>>::new();
@@ -36,23 +40,29 @@ fn command(directory: &Path, paths: &[&Path]) -> Option<String> {
     let [address, _] = &existing.advertised;
     // A local node runs from its host directory.
     let host = NewHost::at(address).filter(|host| !host.is_loopback())?;
-    let names: Vec<_> = paths.iter().filter_map(|path| path.file_name()?.to_str()).collect();
-    let names = command_line(&names);
-    let target = format!("{}:", address.rsplit_once(':')?.0);
+
+    let target = format!("{}:{STAGING}/", address.rsplit_once(':')?.0);
     let sources = paths.iter().filter_map(|path| path.to_str());
     let copy: Vec<_> = ["scp", "-p"].into_iter().chain(sources).chain([target.as_str()]).collect();
-    let check = ownership_check(&existing, &names).unwrap_or_default();
-    let install = format!("{check}{} && rm {names}", existing.service().install_command(&names));
+
+    let names = paths.iter().filter_map(|path| path.file_name()?.to_str());
+    let staged: Vec<_> = names.map(|name| format!("{STAGING}/{name}")).collect();
+    let install = format!(
+        "trap \"rm -rf {STAGING}\" EXIT; {}{}",
+        ownership_check(&existing).unwrap_or_default(),
+        existing.service().install_command(&command_line(&staged))
+    );
     Some(format!(
-        "\n   {} && {}",
+        "\n   {} && {} && {}",
+        command_line(&["ssh", &host.name, &format!("mkdir -p -m 700 {STAGING}")]),
         command_line(&copy),
         command_line(&["ssh", "-t", &host.name, &install])
     ))
 }
 
-/// The start of a shell command, which removes the copied files `names` and exits unless the
-/// service on the host has one of this cluster's secrets.
-fn ownership_check(host: &ExistingHost, names: &str) -> Option<String> {
+/// The start of a shell command, which exits unless the service on the host has one of this
+/// cluster's secrets.
+fn ownership_check(host: &ExistingHost) -> Option<String> {
     let config = host.service().config_directory();
     let mut secrets = Vec::new();
     let mut fingerprints = Vec::new();
@@ -67,7 +77,7 @@ fn ownership_check(host: &ExistingHost, names: &str) -> Option<String> {
     }
     Some(format!(
         "sudo sha256sum {} | grep -q {} || \
-         {{ rm {names}; echo \"not installed: {config} belongs to another cluster. If you have only \
+         {{ echo \"not installed: {config} belongs to another cluster. If you have only \
          rotated {SECRET}, update its copies on your workstation\" >&2; exit 1; }}; ",
         secrets.join(" "),
         fingerprints.join(" ")
