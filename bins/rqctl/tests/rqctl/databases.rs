@@ -35,6 +35,19 @@ fn an_instance_takes_ports_that_no_profile_uses() {
 }
 
 #[test]
+fn hosts_are_not_added_to_the_default_cluster_under_the_profile_of_another() {
+    let home = home();
+    succeed(&home, "init db1");
+    succeed(&home, "init db1 --name blog --instance");
+    let advice = format!("--dir {}", home.path().canonicalize().unwrap().join("blog").display());
+    assert_refused(&home, &[("init --add db2 --profile blog", 2, &advice)]);
+
+    succeed(&home, &format!("init --add db2 --profile blog {advice}"));
+    assert!(read(&home, "blog/db2/rqd.toml").contains("db2:4011"));
+    succeed(&home, "init --add db2 --profile prod");
+}
+
+#[test]
 fn init_asks_before_it_uses_the_archive_of_another_cluster() {
     let home = home();
     let directory = home.path().display();
@@ -110,7 +123,7 @@ fn runbooks_name_only_the_cluster_of_the_profile() {
         all += &adapted.stdout;
     }
     for expected in
-        ["stop rqd@blog", "s,s3://b/posts,s3://b/posts2, /etc/rq/blog/rqd.toml", "db3:4011"]
+        ["stop rqd@blog", "s,s3://b/posts,s3://b/posts-repaired, /etc/rq/blog/rqd.toml", "db3:4011"]
     {
         assert!(all.contains(expected), "{expected}");
     }

@@ -12,6 +12,7 @@ mod neighbors;
 pub(super) mod service;
 
 use std::{
+    env,
     fs::{self, Permissions},
     os::unix::fs::PermissionsExt as _,
     path::{self, Path, PathBuf},
@@ -270,6 +271,7 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
         );
         return Err(Failure::new(Exit::NotFound, message));
     };
+    refuse_other_profile(context, args, directory)?;
 
     // On the new hosts too, port 4001 may belong to the service `rqd`.
     let own_port = NewHost::at(&first.advertised[0]).map(|host| host.port());
@@ -309,6 +311,30 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
     let added = args.nodes.iter().map(|host| host.advertised()[1].clone());
     let voters: Vec<_> = members.into_iter().chain(added).collect();
     print(context, &args, &first.service(), directory, text, &voters)
+}
+
+/// Refuses to extend the default directory while `--profile` or `RQ_PROFILE` selects another cluster.
+fn refuse_other_profile(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> {
+    let is_selected = context.global.profile.is_some() || env::var_os("RQ_PROFILE").is_some();
+    if !is_selected || args.dir.is_some() || args.name != Init::DEFAULT_NAME {
+        return Ok(());
+    }
+    let Ok(Settings { profile: Some(profile), ca: Some(authority), .. }) = context.settings()
+    else {
+        return Ok(());
+    };
+    if fs::read(&authority).ok() == fs::read(directory.join(CA_CERTIFICATE)).ok() {
+        return Ok(());
+    }
+
+    let own_directory = files::parent(&authority).display().to_string();
+    let message = format!(
+        "the profile {profile} is for another cluster than the directory {}; to add hosts to that \
+         profile's cluster, repeat the command with {}",
+        directory.display(),
+        command_line(&["--dir", &own_directory])
+    );
+    Err(Failure::new(Exit::Usage, message))
 }
 
 /// Adds the hosts to the cluster's profiles, sets `args.name` to the main one, and returns the

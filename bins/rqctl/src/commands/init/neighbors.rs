@@ -84,8 +84,8 @@ impl Neighbors {
             if let Some(neighbor) = self.0.iter().find(|neighbor| neighbor.uses_port_of(host)) {
                 let [http, raft] = host.advertised();
                 terminal::warn(&format!(
-                    "the cluster of the profile {} already uses {http} or {raft}; to run both, use --instance, \
-                     which chooses free ports for hosts that have none",
+                    "the cluster of the profile {} already uses {http} or {raft}; to run both, name a free \
+                     port as HOST:PORT, or let --instance choose the ports of a new cluster",
                     neighbor.profile
                 ));
                 return;

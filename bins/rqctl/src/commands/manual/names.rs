@@ -58,7 +58,7 @@ impl ClusterNames {
 
         let port = NewHost::at(&first.advertised[0])?.port();
         let mut replacements = vec![
-            ("s3://my-bucket/prod2".to_owned(), format!("{archive}2")),
+            ("s3://my-bucket/prod-repaired".to_owned(), format!("{archive}-repaired")),
             ("s3://my-bucket/prod".to_owned(), archive),
             ("--confirm prod".to_owned(), format!("--confirm {profile}")),
             ("--profile prod".to_owned(), format!("--profile {profile}")),

@@ -90,8 +90,8 @@ pub(super) fn check_newest(
 
 fn how_to_accept(directory: &str) -> String {
     format!(
-        "If the new cluster has all the data, as after a restore or a recovery, record that once: rqctl backup create \
-         {} --force",
+        "Delete any backup that was made with the wrong profile. If the new cluster has all the data, as after a \
+         restore or a recovery, record that once, under its profile: rqctl backup create {} --force",
         command_line(&[directory])
     )
 }
