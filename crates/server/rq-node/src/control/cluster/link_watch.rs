@@ -1,4 +1,4 @@
-//! Probes this node's links, and makes a leader that cannot reach a majority fall silent.
+//! Probes this node's links, and makes a leader that lacks a majority fall silent.
 //!
 //! During a silence the leader sends no append, not even a heartbeat. Its lease expires, and
 //! `failover` starts an election on the other voters. If none of them wins, the leader resumes.
@@ -78,7 +78,7 @@ fn update_silence(links: &Links, silences: &mut Option<Silences>, election_timeo
     silences.take_if(|silences| silences.term != term);
     let silences = silences.get_or_insert_with(|| Silences::new(term, election_timeout, now));
 
-    if links.reaches_majority() {
+    if !links.lacks_majority() {
         links.set_silence(None);
         silences.reset_pause();
     } else if links.may_be_replaced()

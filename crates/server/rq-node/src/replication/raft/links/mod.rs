@@ -7,10 +7,9 @@
 //! # Rules
 //! 1. A voter *lacks a majority* if it cannot send entries to enough voters that store them. It
 //!    then reports `DiskState::Stuck`, so that no leader transfers leadership to it.
-//! 2. A leader without good links to a majority falls silent for a short time, so that the others
-//!    can elect a leader (`cluster::link_watch`). It cannot transfer leadership instead: openraft
-//!    refuses a target that lacks the last entry, and the leader may be unable to reach the only
-//!    capable voter. A follower's hung disk causes no silence, because it would stop any leader.
+//! 2. A leader that lacks a majority falls silent for a short time, so that the others can elect a
+//!    leader (`cluster::link_watch`). It cannot transfer leadership instead: openraft refuses a
+//!    target that lacks the last entry, and the leader may be unable to reach the only capable voter.
 //! 3. A candidate proves its links before it starts an election (`candidacy`). So the deposed leader
 //!    does not win again with its longer log.
 //! 4. A node is not ready while its work needs a broken link (`api/node/readiness.rs`).
@@ -152,11 +151,6 @@ impl Links {
         is_voter && !self.is_majority(|voter| self.carries_entries(voter) && !log_hangs(voter))
     }
 
-    /// Whether this node's links to a majority are good, whatever the disks of those voters do.
-    pub(crate) fn reaches_majority(&self) -> bool {
-        self.is_majority(|voter| self.carries_entries(voter))
-    }
-
     /// Whether the link that carries log entries to this member is good.
     pub(crate) fn carries_entries(&self, raft_id: u64) -> bool {
         self.broken_link(raft_id, Traffic::Entries).is_none()
@@ -239,6 +233,11 @@ impl Links {
         let others = self.voter_sets().into_iter().flatten();
         let others = others.filter(|voter| *voter != self.identity.raft_id);
         let reports: Vec<_> = others.map(|voter| self.cannot_lead(voter)).collect();
+
+        // If hung disks take the majority away, a voter that does not respond is probably down.
+        if self.is_majority(|voter| self.carries_entries(voter)) {
+            return reports.contains(&Some(false));
+        }
         reports.iter().any(Option::is_some) && reports.iter().any(|report| *report != Some(true))
     }
 
