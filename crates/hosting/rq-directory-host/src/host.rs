@@ -425,8 +425,10 @@ impl DirectoryHost {
             .mounted()
             .and_then(|mounted| mounted.stall(STALL_MAX.max(self.options.lease * 2)))
         {
-            // The command cannot finish its work, so the standby need not wait for that.
-            if self.supervisor.is_ending() {
+            // The command cannot finish its work, so the successor need not wait for that.
+            if self.supervisor.is_handing_over() {
+                let message = "killing the command, because its file operations have stalled";
+                self.supervisor.warn("stall", message);
                 self.supervisor.abandon(&stall);
             }
             self.supervisor.report_fault(stall);

@@ -106,7 +106,7 @@ fn a_host_whose_files_stall_gives_way_without_waiting_for_its_command() {
     DROPS_FILES.store(true, Ordering::Relaxed);
     let database = active.database();
     let writer = thread::spawn(move || shell(&database, "CREATE TABLE t (x)"));
-    active.wait_for("file operations are waiting for the cluster");
+    active.wait_for("killing the command");
     wait_for_start(&standby, 1);
     writer.join().unwrap().unwrap_err();
     assert_eq!(insert(&standby), 1);

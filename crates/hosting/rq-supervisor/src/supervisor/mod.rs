@@ -178,9 +178,9 @@ impl Supervisor {
         self.lifecycle.has_lease()
     }
 
-    /// Whether the command has been asked to exit, or has exited.
-    pub fn is_ending(&self) -> bool {
-        self.lifecycle.is_ending()
+    /// Whether this host is giving up its lease, although no signal has asked it to stop.
+    pub fn is_handing_over(&self) -> bool {
+        self.lifecycle.is_ending() && !self.lifecycle.is_terminating
     }
 
     /// Whether this process exits once its files are closed.
