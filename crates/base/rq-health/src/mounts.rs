@@ -49,7 +49,7 @@ pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
                           --stale-reads: rqctl runbook stuck-mount";
             problems.push(Problem::new(format!("{name} is slow, and delays every write"), advice));
         }
-        if is_behind && role == "catching-up" {
+        if is_behind && role != "unreachable" {
             let advice = "unless it is downloading a large database, read its log: rqctl runbook stuck-mount";
             problems
                 .push(Problem::new(format!("{name} has not caught up with the cluster"), advice));

@@ -289,7 +289,7 @@ fn foreign_backup(cluster: &Cluster) -> Option<Problem> {
     let advice = comparison.relation.backup_advice(backup["url"].as_str()?)?;
     let what = format!(
         "another cluster left an automatic backup: {}. If that cluster still runs, give each cluster \
-         its own -auto-backup path. Otherwise move that backup away once the data is complete",
+         its own -auto-backup path. Move that backup away once the data is complete",
         comparison.text
     );
     Some(Problem::new(what, advice).rated(Check::Backups, Severity::Warning))

@@ -198,6 +198,7 @@ mod tests {
             ),
             ("1", "mounts", json!([{ "role": "catching-up" }]), "All is well"),
             ("1", "mounts", json!([{ "role": "catching-up", "is_behind": true }]), "not caught up"),
+            ("1", "mounts", json!([{ "role": "active", "is_behind": true }]), "not caught up"),
             ("1", "awaits_restore", json!(true), "Writes are blocked"),
             ("1", "transactions", json!({ "oldest": [holder], "waiting": 1 }), "abort 7"),
             ("1", "transactions", json!({ "oldest": [holder], "waiting": 0 }), "All is well"),

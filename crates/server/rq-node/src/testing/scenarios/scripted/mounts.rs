@@ -116,13 +116,15 @@ fn a_mount_that_disappears_delays_writes_once_and_a_slow_one_is_named() {
 fn a_mount_that_keeps_catching_up_is_reported() {
     with_tables(keep_log, &async |story, leader| {
         let mut mount = story.mount(1, leader).await;
-        for (is_ready, pause, is_behind) in
+        for (is_ready, renewals, is_behind) in
             [(false, 20, false), (false, 20, true), (true, 1, false)]
         {
-            seconds(pause).await;
             mount.renewal.is_ready = is_ready;
-            mount.renew(&story.target(leader)).await.unwrap();
-            assert_eq!(story.life(leader).node.mounts()[0].is_behind, is_behind, "{pause}");
+            for _ in 0..renewals {
+                seconds(1).await;
+                mount.renew(&story.target(leader)).await.unwrap();
+            }
+            assert_eq!(story.life(leader).node.mounts()[0].is_behind, is_behind);
         }
     });
 }
