@@ -1448,7 +1448,7 @@ module completions {
 
   # Write the configuration, certificates and users of a secure cluster
   export extern "rqctl init" [
-    --name: string            # Name of the cluster, used for the profile and the directory; with --apps, the default is apps
+    --name: string            # Name of the cluster, used for the profile and the directory [default: prod, or apps with --apps]
     --dir: directory          # Directory to create [default: ./NAME]
     --archive: directory      # Bucket URL or shared directory of the continuous archive, for point-in-time recovery
     --encrypt                 # Create a key pair, and encrypt the archive and the nightly backups with it

@@ -71,8 +71,11 @@ pub struct Init {
     /// HTTP port to 4001; the Raft port is the next one
     #[arg(required_unless_present = "kubernetes", value_name = "[ID=]HOST[:PORT]", value_hint = ValueHint::Hostname)]
     pub nodes: Vec<NewHost>,
-    /// Name of the cluster, used for the profile and the directory; with --apps, the default is apps
-    #[arg(long, default_value = Self::DEFAULT_NAME, default_value_if("apps", "true", "apps"), value_parser = file_name)]
+    /// Name of the cluster, used for the profile and the directory [default: prod, or apps with --apps]
+    #[arg(id = "name", long, value_name = "NAME", value_parser = file_name)]
+    pub given_name: Option<String>,
+    /// The name in effect, which the command sets.
+    #[arg(skip)]
     pub name: String,
     /// Directory to create [default: ./NAME]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
@@ -108,11 +111,6 @@ pub struct Init {
     /// With --kubernetes: an existing namespace that has no other rq cluster [default: a new one, rq-NAME]
     #[arg(long, requires = "kubernetes", conflicts_with_all = HOST_ARGUMENTS, value_parser = namespace_name)]
     pub namespace: Option<String>,
-}
-
-impl Init {
-    /// The name of a cluster without `--name` and `--apps`.
-    pub const DEFAULT_NAME: &str = "prod";
 }
 
 /// The arguments of `rqctl tls`.

@@ -147,7 +147,7 @@ async fn dispatch(context: &Context, command: Command) -> Result<u8, Failure> {
         Command::Health(args) => health::run(context, &args).await,
         Command::Doctor(args) => doctor::run(context, &args).await,
         Command::Demo(args) => demo::run(context, &args).await,
-        Command::Init(args) => init::run(context, &args),
+        Command::Init(args) => init::run(context, args),
         Command::Node(command) => node::run(context, &command).await,
         Command::Leader(command) => leader::run(context, &command).await,
         Command::Snapshot(Snapshot::Create { node }) => {

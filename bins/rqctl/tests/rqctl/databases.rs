@@ -45,6 +45,8 @@ fn hosts_are_not_added_to_the_default_cluster_under_the_profile_of_another() {
     succeed(&home, &format!("init --add db2 --profile blog {advice}"));
     assert!(read(&home, "blog/db2/rqd.toml").contains("db2:4011"));
     succeed(&home, "init --add db2 --profile prod");
+    succeed(&home, "init --add db3 --profile blog --name prod");
+    assert_refused(&home, &[("init --add db4 --profile blgo", 9, "unknown profile")]);
 }
 
 #[test]

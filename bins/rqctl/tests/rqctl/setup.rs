@@ -309,7 +309,7 @@ fn changes_leave_complete_host_directories_and_say_how_to_distribute_them() {
     assert_eq!(read("prod/db4/backup.key"), read("prod/backup.key"));
     let output = ok("user passwd node --generate --file prod/users.json");
     assert!(
-        output.contains("scp -p prod/db4/users.json prod/db4/node.password db4:rq-update/ && ssh"),
+        output.contains("scp -p prod/db4/users.json prod/db4/node.password db4:rqd-update/ && ssh"),
         "{output}"
     );
     ok("tls create-ca --dir new --name second");

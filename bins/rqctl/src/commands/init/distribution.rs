@@ -19,10 +19,6 @@ const IDENTIFYING_SECRETS: [&str; 2] = [SECRET, "node.password"];
 /// How many digits of a secret's SHA-256 identify a cluster.
 const FINGERPRINT_DIGITS: usize = 8;
 
-/// The directory in the home of the `ssh` user through which files are copied. The home itself may
-/// have files of the same names, such as another cluster's `ca.pem`.
-const STAGING: &str = "rq-update";
-
 /// One indented line for each remote host that has some of these files, each after a line break.
 pub(crate) fn commands(changed: &[PathBuf]) -> String {
     let mut hosts = BTreeMap::<_, Vec<_>>::new();
@@ -41,20 +37,23 @@ fn command(directory: &Path, paths: &[&Path]) -> Option<String> {
     // A local node runs from its host directory.
     let host = NewHost::at(address).filter(|host| !host.is_loopback())?;
 
-    let target = format!("{}:{STAGING}/", address.rsplit_once(':')?.0);
+    // The home of the `ssh` user may have files of the same names, such as another cluster's
+    // `ca.pem`. So each service has its own directory there.
+    let staging = format!("{}-update", existing.service().unit().replace('@', "-"));
+    let target = format!("{}:{staging}/", address.rsplit_once(':')?.0);
     let sources = paths.iter().filter_map(|path| path.to_str());
     let copy: Vec<_> = ["scp", "-p"].into_iter().chain(sources).chain([target.as_str()]).collect();
 
     let names = paths.iter().filter_map(|path| path.file_name()?.to_str());
-    let staged: Vec<_> = names.map(|name| format!("{STAGING}/{name}")).collect();
+    let staged: Vec<_> = names.map(|name| format!("{staging}/{name}")).collect();
     let install = format!(
-        "trap \"rm -rf {STAGING}\" EXIT; {}{}",
+        "trap \"rm -rf {staging}\" EXIT; {}{}",
         ownership_check(&existing).unwrap_or_default(),
         existing.service().install_command(&command_line(&staged))
     );
     Some(format!(
         "\n   {} && {} && {}",
-        command_line(&["ssh", &host.name, &format!("mkdir -p -m 700 {STAGING}")]),
+        command_line(&["ssh", &host.name, &format!("mkdir -p -m 700 {staging}")]),
         command_line(&copy),
         command_line(&["ssh", "-t", &host.name, &install])
     ))
@@ -76,7 +75,7 @@ fn ownership_check(host: &ExistingHost) -> Option<String> {
         return None;
     }
     Some(format!(
-        "sudo sha256sum {} | grep -q {} || \
+        "sudo true || exit; sudo sha256sum {} | grep -q {} || \
          {{ echo \"not installed: {config} belongs to another cluster. If you have only \
          rotated {SECRET}, update its copies on your workstation\" >&2; exit 1; }}; ",
         secrets.join(" "),

@@ -46,11 +46,15 @@ use crate::{
 };
 
 /// `init`.
-pub(super) fn run(context: &Context, args: &Init) -> Result<(), Failure> {
+pub(super) fn run(context: &Context, mut args: Init) -> Result<(), Failure> {
     if !context.global.settings.hosts.is_empty() {
         let message = "init takes its hosts as arguments, not with --host: rqctl init db1 db2 db3";
         return Err(Failure::new(Exit::Usage, message));
     }
+
+    let default_name = if args.apps { "apps" } else { "prod" };
+    args.name = args.given_name.as_deref().unwrap_or(default_name).to_owned();
+    let args = &args;
     let directory = args.dir.clone().unwrap_or_else(|| PathBuf::from(&args.name));
     if args.kubernetes {
         return create_for_kubernetes(context, args, &directory);
@@ -316,14 +320,16 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
 /// Refuses to extend the default directory while `--profile` or `RQ_PROFILE` selects another cluster.
 fn refuse_other_profile(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> {
     let is_selected = context.global.profile.is_some() || env::var_os("RQ_PROFILE").is_some();
-    if !is_selected || args.dir.is_some() || args.name != Init::DEFAULT_NAME {
+    if !is_selected || args.dir.is_some() || args.given_name.is_some() {
         return Ok(());
     }
-    let Ok(Settings { profile: Some(profile), ca: Some(authority), .. }) = context.settings()
-    else {
+    let Settings { profile: Some(profile), ca: Some(authority), .. } = context.settings()? else {
         return Ok(());
     };
-    if fs::read(&authority).ok() == fs::read(directory.join(CA_CERTIFICATE)).ok() {
+
+    // A CA file without host directories may be a bundle, which names no cluster.
+    let is_same = fs::read(&authority).ok() == fs::read(directory.join(CA_CERTIFICATE)).ok();
+    if is_same || files::host_directories_of(&authority).is_empty() {
         return Ok(());
     }
 
