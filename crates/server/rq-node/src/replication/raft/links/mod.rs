@@ -233,12 +233,7 @@ impl Links {
         let others = self.voter_sets().into_iter().flatten();
         let others = others.filter(|voter| *voter != self.identity.raft_id);
         let reports: Vec<_> = others.map(|voter| self.cannot_lead(voter)).collect();
-
-        // If hung disks take the majority away, a voter that does not respond is probably down.
-        if self.is_majority(|voter| self.carries_entries(voter)) {
-            return reports.contains(&Some(false));
-        }
-        reports.iter().any(Option::is_some) && reports.iter().any(|report| *report != Some(true))
+        has_successor(&reports, self.is_majority(|voter| self.carries_entries(voter)))
     }
 
     /// The term in which Raft regards this node as the leader, with or without a lease.
@@ -255,5 +250,29 @@ impl Links {
     /// Whether the leader of this term must send no append now, not even a heartbeat.
     pub(crate) fn is_silent(&self, term: u64) -> bool {
         lock(&self.silence).is_some_and(|(silent, until)| silent == term && Instant::now() < until)
+    }
+}
+
+/// Whether another voter may be able to lead. `cannot_lead` has the report of each other voter, or
+/// `None` if that voter does not respond.
+fn has_successor(cannot_lead: &[Option<bool>], leader_reaches_majority: bool) -> bool {
+    // Only hung disks take the majority away, so a voter that does not respond is probably down.
+    if leader_reaches_majority {
+        return cannot_lead.contains(&Some(false));
+    }
+    cannot_lead.iter().any(Option::is_some)
+        && cannot_lead.iter().any(|report| *report != Some(true))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_that_needs_a_hung_follower_yields_only_to_a_voter_that_responds() {
+        let hung = Some(true);
+        assert!(!has_successor(&[hung, None], true));
+        assert!(has_successor(&[hung, Some(false), Some(false), None], true));
+        assert!(has_successor(&[hung, None], false));
     }
 }
