@@ -12,7 +12,7 @@ use std::{
 use rq_tests::{Mount, Node, Process, app, signal_process, wait_until};
 use rustix::process::Signal;
 
-use super::{IDLE, Kind, LEASE, Site, for_both, insert, starts, wait_for_start};
+use super::{IDLE, Kind, LEASE, Site, cut_power, for_both, insert, starts, wait_for_start};
 use crate::mount::{assert_fails, connect, hosts, number, shell};
 
 /// The scenarios run at once, because they mostly wait for timeouts.
@@ -20,6 +20,7 @@ pub(crate) fn each_ends_with_its_cause_named() {
     thread::scope(|scope| {
         scope.spawn(a_host_whose_takeover_hangs_gives_way);
         scope.spawn(a_host_whose_files_stall_gives_way_without_waiting_for_its_command);
+        scope.spawn(a_command_that_a_signal_has_stopped_may_outlast_a_stall);
         scope.spawn(a_deleted_cache_is_replaced);
         scope.spawn(a_read_beside_another_fails_without_the_agent);
         scope.spawn(no_command_starts_on_an_empty_cluster);
@@ -110,6 +111,25 @@ fn a_host_whose_files_stall_gives_way_without_waiting_for_its_command() {
     wait_for_start(&standby, 1);
     writer.join().unwrap().unwrap_err();
     assert_eq!(insert(&standby), 1);
+}
+
+fn a_command_that_a_signal_has_stopped_may_outlast_a_stall() {
+    static DROPS_FILES: AtomicBool = AtomicBool::new(false);
+    let (site, proxied) = site_with_proxy(&DROPS_FILES);
+    let script = format!("trap '' TERM; echo ignoring >&2; {IDLE}");
+    let mut host = site.kind.host(&proxied, &[LEASE, "--stop-timeout=1h"], &script).named("web2");
+    host.launch().wait_for("ignoring");
+
+    DROPS_FILES.store(true, Ordering::Relaxed);
+    let database = host.database();
+    let writer = thread::spawn(move || shell(&database, "CREATE TABLE t (x)"));
+    host.process().signal(Signal::TERM);
+    // A stall counts as a fault of the host after 20 s.
+    thread::sleep(Duration::from_secs(25));
+    DROPS_FILES.store(false, Ordering::Relaxed);
+
+    writer.join().unwrap().unwrap();
+    cut_power(&mut host);
 }
 
 fn a_host_whose_takeover_hangs_gives_way() {
