@@ -70,6 +70,8 @@ pub(super) struct Site {
     pub(super) traffic: Arc<Traffic>,
     /// The thread that waits for the response to the long write.
     long_write: Option<JoinHandle<()>>,
+    /// The number of voters before the commands run, under the condition `Failover`.
+    initial_voters: usize,
     /// Has the programs, the stores and a directory for each cell.
     pub(super) desk: Desk,
 }
@@ -102,8 +104,17 @@ impl Site {
             Cluster::builder(NEW + 1).flags(flags).variables(variables).errors_expected().prepare();
         let relay = |target: &String| Some(Relay::start(&free_addresses().0, target, &traffic));
         let relays = cluster.http_addrs().iter().map(relay).collect();
-        let mut site =
-            Self { cluster, condition, layout, relays, store, traffic, long_write: None, desk };
+        let mut site = Self {
+            cluster,
+            condition,
+            layout,
+            relays,
+            store,
+            traffic,
+            long_write: None,
+            initial_voters: 0,
+            desk,
+        };
 
         for &member in site.members() {
             site.cluster.launch_with(member, &site.flags(member));
@@ -169,6 +180,7 @@ impl Site {
                 self.cluster.kill(THIRD);
                 self.relays[THIRD] = None;
             }
+            Condition::Failover => self.initial_voters = self.voters_known_to(LEADER),
             Condition::StoresDown | Condition::StoreHangs => self.store.impair(),
             Condition::DisksFull => {
                 for &member in self.members().iter().rev() {
@@ -194,6 +206,11 @@ impl Site {
         }
     }
 
+    fn voters_known_to(&self, member: usize) -> usize {
+        let members = self.cluster.status(member).map(|status| status.members).unwrap_or_default();
+        members.iter().filter(|(_, is_voter)| *is_voter).count()
+    }
+
     /// Kills the leader, and restarts it once the others have elected a new one.
     pub(super) fn fail_over(&mut self) {
         let leader = self.cluster.wait_leader();
@@ -201,10 +218,9 @@ impl Site {
         others.retain(|member| *member != leader);
         self.cluster.kill(leader);
 
-        // The others cannot elect a leader if the command has already removed a vote.
-        let voters =
-            self.cluster.status(others[0]).map(|status| status.members).unwrap_or_default();
-        if voters.iter().filter(|(_, is_voter)| *is_voter).count() >= 3 {
+        // The others cannot elect a leader if the command has already removed a vote. While a vote
+        // is being added, an election also needs a majority of the former voters.
+        if self.initial_voters.min(self.voters_known_to(others[0])) >= 3 {
             self.cluster.wait_leader_among(&others);
         }
         self.cluster.launch_again(leader);
