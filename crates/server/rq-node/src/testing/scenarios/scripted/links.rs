@@ -321,6 +321,9 @@ fn check(topology: &Topology, is_idle: bool, seed: u64) -> bool {
         story.watch();
         story.heal().await;
         story.settle().await;
+
+        // The open files of a thousand clusters would exceed the limit of the process.
+        story.close().await;
         allows_writes
     }))
 }
