@@ -1,6 +1,7 @@
 //! Three nodes on three small file systems: no write stalls them, and the operator can delete.
 
 use std::{
+    os::unix::fs::MetadataExt as _,
     process::Command,
     sync::atomic::{AtomicBool, AtomicU64, Ordering},
     thread,
@@ -97,9 +98,10 @@ impl SmallCluster {
     fn leave_free(&self, number: usize, free: u64) {
         let (disk, wal) =
             (&self.disks[number], self.nodes[number].directory().join("db.sqlite-wal"));
-        // A node truncates its WAL when it is short of space.
+        // A node truncates its WAL when it is short of space. The length changes before the blocks
+        // are freed.
         wait_until("the WAL is truncated", || {
-            try_resize(disk, used_bytes(disk) + MB) && wal.metadata().unwrap().len() < MB
+            try_resize(disk, used_bytes(disk) + MB) && wal.metadata().unwrap().blocks() * 512 < MB
         });
         wait_until("the disk is resized", || try_resize(disk, used_bytes(disk) + free));
         wait_until("the node has measured its disk", || {
