@@ -302,7 +302,10 @@ fn status_names_the_cancel_when_another_program_takes_the_space() {
         thread::sleep(Duration::from_secs(3));
         let write = scope.spawn(|| cluster.write(slow));
         wait_until("the write runs", || cluster.desk.ok("rqctl query list").contains("RECURSIVE"));
-        cluster.disks.iter().for_each(|disk| disk.fill(20 * MB));
+        // Filling the disks with files could take longer than the write.
+        for disk in &cluster.disks {
+            assert!(try_resize(disk, used_bytes(disk) + 20 * MB));
+        }
         let mut status = String::new();
         wait_until("status names the command", || {
             status = cluster.desk.run("rqctl status").1;
