@@ -58,7 +58,7 @@ impl Node {
     }
 
     /// The local fault that prevents this node from applying committed entries, if any: a full disk, an I/O error, a lock
-    /// held by another program.
+    /// held by another program. A hung log counts too, except on the only voter.
     pub fn apply_fault(&self) -> Option<String> {
         let health = &self.inner.state.health;
         let fault = health.apply_fault()?;

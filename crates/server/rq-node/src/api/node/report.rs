@@ -246,7 +246,8 @@ impl Inner {
         }
     }
 
-    /// Queries a free reader. If there is none, or the database is closing, the statistics stay zero.
+    /// Queries a free reader. The statistics stay zero if there is none, if the database is
+    /// closing, or if the log hangs.
     fn page_statistics(&self) -> PageStatistics {
         // A query would hang on the same disk, and the status must report that disk.
         if self.state.health.log_hangs() {
