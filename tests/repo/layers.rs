@@ -50,7 +50,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("rq-discovery", &["rq-outbound", "rq-text"]),
     ("rq-cdc", &["rq-api", "rq-outbound", "rq-sql", "rq-text"]),
     ("rq-otlp", &["rq-api", "rq-outbound"]),
-    ("rq-rows", &["rq-sql"]),
+    ("rq-rows", &["rq-sql", "rq-text"]),
     ("rq-history", &["rq-sql"]),
     ("rq-undo", &["rq-history", "rq-sql"]),
     ("rq-sqlite", &["rq-history", "rq-sql", "rq-text", "rq-sqlite-source", "rq-undo"]),
@@ -109,7 +109,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ),
     ("rq-mount-protocol", &[]),
     ("rq-directory", &["rq-client", "rq-mount-protocol"]),
-    ("rq-supervisor", &["rq-resolver", "rq-client", "rq-mount-protocol"]),
+    ("rq-supervisor", &["rq-resolver", "rq-client", "rq-mount-protocol", "rq-text"]),
     ("rq-terminal", &["rq-client", "rq-api", "rq-text"]),
     ("rq-compose", &["rq-supervisor", "rq-terminal", "rq-text"]),
     (
