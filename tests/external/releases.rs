@@ -109,12 +109,29 @@ pub(crate) const FORMAT_10: Release = Release {
     tables: 6,
 };
 
-/// The last release. It has the format of 0.9.0.
+/// It has the format of 0.9.0.
 pub(crate) const RELEASE_0_10: Release = Release {
     directory: "format-10-0.10.0",
     commit: "63531d05aeebcafddfe9286b96aef0e072b692bb",
     ..FORMAT_10
 };
+
+/// The previous release. It has the format of 0.9.0.
+pub(crate) const RELEASE_0_11: Release = Release {
+    directory: "format-10-0.11.0",
+    commit: "21b20c87bc74c4194c521fa46f9b237023b8f096",
+    ..FORMAT_10
+};
+
+/// The path of the previous release's `rqd`.
+pub(crate) fn previous_rqd() -> Result<PathBuf, String> {
+    RELEASE_0_11.program("rqd")
+}
+
+/// The path of the previous release's `rqctl`.
+pub(crate) fn previous_rqctl() -> Result<PathBuf, String> {
+    RELEASE_0_11.program("rqctl")
+}
 
 impl Release {
     /// Extracts the stored data into a temporary directory.
