@@ -83,6 +83,20 @@ pub trait Handler: Send + Sync + 'static {
     fn identity_probe(&self, _address: &str) -> Option<IdentityProbe> {
         None
     }
+
+    /// How to check a peer that has an older version of the protocol, before any call is sent to it.
+    /// With `None`, every peer that passes the handshake is called.
+    fn release_probe(&self) -> Option<ReleaseProbe> {
+        None
+    }
+}
+
+/// A call on [`Lane::Control`] that shows whether the release of its recipient is supported, and has no effect.
+pub struct ReleaseProbe {
+    /// The encoded request.
+    pub request: Bytes,
+    /// Judges the response. The calls to the peer fail with the error.
+    pub check: Box<dyn FnOnce(Bytes) -> Result<(), PeerFailure> + Send>,
 }
 
 /// A call on [`Lane::Control`] that identifies its recipient, and has no effect.

@@ -88,6 +88,9 @@ pub(crate) enum DialError {
     /// The peer at a remembered address did not identify itself.
     #[error("at its last known address: {0}")]
     Probe(PeerFailure),
+    /// The peer's release is not supported, or could not be checked.
+    #[error("{0}")]
+    Release(PeerFailure),
     /// The attempt timed out.
     #[error("connection timed out after {:?}", .0)]
     Slow(Duration),
@@ -110,7 +113,7 @@ impl DialError {
             }
             Self::Tls(error) => error.kinds(),
             Self::Greet(error) => error.kinds(),
-            Self::Probe(failure) => &failure.kinds,
+            Self::Probe(failure) | Self::Release(failure) => &failure.kinds,
             Self::Address | Self::Slow(_) | Self::SlowHandshake(_) => &[],
         }
     }
@@ -248,12 +251,42 @@ fn time_limit(shared: &Shared, lane: Lane) -> Duration {
     }
 }
 
+/// Connects to a peer whose release is supported.
 async fn connect(
     shared: &Shared,
     host: &str,
     addresses: Vec<SocketAddr>,
     lane: Lane,
 ) -> Result<Dialled, DialError> {
+    let ((stream, address), version) = open(shared, host, addresses, lane).await?;
+    if version < handshake::VERSION {
+        Box::pin(check_release(shared, host, address)).await?;
+    }
+    Ok((stream, address))
+}
+
+/// Lets the handler judge a peer with an older protocol version. As in [`identify`], the probe takes
+/// a connection of its own.
+async fn check_release(shared: &Shared, host: &str, address: SocketAddr) -> Result<(), DialError> {
+    let starting = || DialError::Release("this node is still starting".into());
+    let Some(probe) = shared.handler().ok_or_else(starting)?.release_probe() else {
+        return Ok(());
+    };
+
+    let ((stream, _), _) = open(shared, host, vec![address], Lane::Control).await?;
+    let limit = time_limit(shared, Lane::Control);
+    let response = timeout(limit, call_once(shared, Lane::Control, stream, probe.request)).await;
+    let response = response.map_err(|_| DialError::SlowHandshake(limit))?;
+    response.and_then(probe.check).map_err(DialError::Release)
+}
+
+/// Connects and runs the handshakes. Also returns the peer's protocol version.
+async fn open(
+    shared: &Shared,
+    host: &str,
+    addresses: Vec<SocketAddr>,
+    lane: Lane,
+) -> Result<(Dialled, u16), DialError> {
     let limit = time_limit(shared, lane);
     let began = Instant::now();
     let opened = timeout(limit, connect_any(addresses)).await;
@@ -266,8 +299,8 @@ async fn connect(
     let handshakes = async {
         let secrets = shared.options.secret.as_ref().map(|secret| secret.keys());
         let (mut stream, binding) = tls::connect(shared.options.tls.as_ref(), socket, host).await?;
-        handshake::initiate(&mut stream, lane, secrets.as_ref(), &binding).await?;
-        Ok((stream, address))
+        let version = handshake::initiate(&mut stream, lane, secrets.as_ref(), &binding).await?;
+        Ok(((stream, address), version))
     };
     let connected = timeout(limit.saturating_sub(began.elapsed()), handshakes).await;
     connected.unwrap_or(Err(DialError::SlowHandshake(limit)))

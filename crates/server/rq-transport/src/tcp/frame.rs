@@ -24,7 +24,7 @@ pub(crate) const HEADER_BYTES: usize = 24;
 /// A larger payload does not share its allocation with other frames.
 const LARGE_BYTES: usize = 4 * READ_BYTES;
 
-/// The reason in the refusal of a node that has no handler yet. Release 0.1.0 matches on this text.
+/// The reason in the refusal of a node that has no handler yet. The caller matches on this text.
 pub(crate) const STARTING_REASON: &str = "it does not answer calls yet";
 
 /// The type of a frame.

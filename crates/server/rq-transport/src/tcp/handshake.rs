@@ -27,8 +27,10 @@ use crate::Lane;
 
 /// The first bytes of every connection. Neither TLS nor a text protocol starts with the byte 0xf1.
 pub(crate) const MAGIC: [u8; 8] = *b"\xf1rq-node";
-/// The current protocol version, and the oldest supported one.
-const VERSION: u16 = 1;
+/// The current protocol version. Each release raises it, so that the handshake tells releases apart.
+pub(crate) const VERSION: u16 = 2;
+/// The version of the previous release. All releases before 0.12.0 have version 1, so a peer with
+/// that version must also pass a [`ReleaseProbe`](crate::ReleaseProbe).
 const VERSION_MIN: u16 = 1;
 const HELLO_BYTES: usize = 48;
 const PROOFS_BYTES: usize = 8 + 2 * PROOF_BYTES;
@@ -283,13 +285,14 @@ fn message(prover: &[u8], client: &[u8], server: &[u8], binding: &[u8]) -> Vec<u
     [b"rq internode proof 1 ", prover, client, server, binding].concat()
 }
 
-/// Runs the client side of the handshake. `binding` is unique to the TLS session, and empty without TLS.
+/// Runs the client side of the handshake, and returns the server's protocol version. `binding` is
+/// unique to the TLS session, and empty without TLS.
 pub(crate) async fn initiate<S>(
     stream: &mut S,
     lane: Lane,
     secrets: Option<&SecretKeys>,
     binding: &[u8],
-) -> Result<(), HandshakeError>
+) -> Result<u16, HandshakeError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -306,12 +309,12 @@ where
         return Err(HandshakeError::Refused(Verdict::Version));
     }
     match (secrets, hello.has_secret) {
-        (None, false) => return Ok(()),
+        (None, false) => return Ok(hello.version),
         (None, true) => return Err(HandshakeError::Refused(Verdict::SecretRequired)),
         (Some(_), false) => return Err(HandshakeError::Refused(Verdict::SecretUnexpected)),
         (Some(_), true) => {}
     }
-    let Some(secrets) = secrets else { return Ok(()) };
+    let Some(secrets) = secrets else { return Ok(hello.version) };
     let proofs = secrets.prove(&message(b"dialler", &mine, &theirs, binding));
     send(stream, &encode_proofs(&proofs).map_err(HandshakeError::Broken)?)
         .await
@@ -326,7 +329,7 @@ where
     let mut proof = [0; PROOF_BYTES];
     proof.copy_from_slice(&reply[8..]);
     match secrets.find(&message(b"accepter", &mine, &theirs, binding), &[proof]) {
-        Some(_) => Ok(()),
+        Some(_) => Ok(hello.version),
         None => Err(HandshakeError::WrongSecret),
     }
 }

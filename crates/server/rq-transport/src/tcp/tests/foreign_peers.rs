@@ -22,7 +22,7 @@ async fn connect(to: SocketAddr) -> TcpStream {
 /// Connects and completes the handshake like a node.
 async fn connect_as_node(to: SocketAddr, lane: Lane) -> Result<TcpStream, HandshakeError> {
     let mut stream = connect(to).await;
-    handshake::initiate(&mut stream, lane, None, &[]).await.map(|()| stream)
+    handshake::initiate(&mut stream, lane, None, &[]).await.map(|_| stream)
 }
 
 /// Reads until the peer closes the connection.

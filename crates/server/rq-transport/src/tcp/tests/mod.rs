@@ -5,6 +5,7 @@ mod failures;
 mod foreign_peers;
 mod frames;
 mod probes;
+mod releases;
 mod secure;
 
 use std::{
