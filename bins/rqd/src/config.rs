@@ -255,6 +255,7 @@ impl Config {
                 profiles::warnings(cli),
                 archive::warnings(cli),
                 history_warnings(cli),
+                compatibility_warnings(cli),
             ]
             .concat(),
             // Last, as rqlited notices these only when it opens its store.
@@ -273,6 +274,12 @@ fn compatible_release(text: &str) -> Result<Option<CompatibleRelease>, ConfigErr
     given(text).map(|text| text.parse()).transpose().map_err(|reason| {
         ConfigError::fatal(format!("invalid value {text:?} for -stay-compatible: {reason}"))
     })
+}
+
+/// Says so if `-stay-compatible` names another release than the one that it means.
+fn compatibility_warnings(cli: &Cli) -> Vec<String> {
+    let release = cli.own.stay_compatible.parse().ok();
+    Vec::from_iter(release.and_then(CompatibleRelease::notice))
 }
 
 /// Warns about a retention such as `6m`, which may be meant as months.

@@ -52,7 +52,7 @@ pub struct OwnFlags {
     /// from the majority repairs itself. Must be the same on all nodes. 0 disables the checks
     #[arg(long, value_name = "duration", default_value = "10s")]
     pub check_interval: GoDuration,
-    /// Earlier release, from 0.7 to 0.10, to which a downgrade must remain possible. The cluster
+    /// Keeps a downgrade to the previous release possible; the value is 0.11. The cluster
     /// then uses no feature or format that this release cannot read. Set it on all nodes from their
     /// first start with the new version
     #[arg(long, value_name = "string", default_value = "")]

@@ -9,7 +9,6 @@ use crate::{
     document::key_text,
     has_name, hash,
     row::{self, Change, Side, Table},
-    shape::coarse_shape,
 };
 
 /// The size of a Bloom filter for each key. With [`PROBES`], one search in 500 reads a segment in vain.
@@ -37,9 +36,7 @@ pub struct Filter {
     /// The minimum number of changed rows, in `tables` if those are given.
     #[prost(uint64, tag = "6")]
     pub min_rows: u64,
-    /// The statements, as version 0.6.0 requests them. Later versions compare them after the search.
-    #[prost(fixed64, optional, tag = "7")]
-    pub shape: Option<u64>,
+    // Tag 7 is retired.
     /// The key of a changed row, with commas between its parts. The caller must check the rows of a large write.
     #[prost(string, optional, tag = "8")]
     pub row: Option<String>,
@@ -139,7 +136,6 @@ impl Filter {
             || write.data_table_names().any(|name| self.matches_table(name))
             || (self.seeks_migrations && write.table_names().any(|name| self.matches_table(name))))
             && tables.map(crate::TableChanges::rows).sum::<u64>() >= self.min_rows
-            && self.shape.is_none_or(|shape| shape == coarse_shape(write))
     }
 
     fn may_match_row(&self, write: &Write) -> bool {

@@ -10,7 +10,7 @@ use rq_sql::{
     token::{Token, TokenKind, tokens},
 };
 
-use crate::{Write, WriteId, hash};
+use crate::{Write, WriteId};
 
 /// The first words of statements that change no rows.
 const HARMLESS: &[&str] =
@@ -108,16 +108,6 @@ impl Shape {
 
 fn job(write: &Write) -> Option<&str> {
     write.statements.iter().find_map(|sql| job_of(sql))
-}
-
-/// The number by which a member of version 0.6.0 requests the writes of one shape.
-pub(crate) fn coarse_shape(write: &Write) -> u64 {
-    let coarsen = |shape: &String| -> String {
-        let words = shape.split(' ').filter(|word| !["?", "?.?", "(", ")", ","].contains(word));
-        words.flat_map(|word| [word, " "]).collect()
-    };
-    let shapes: BTreeSet<_> = Shape::of(write).statements.iter().map(coarsen).collect();
-    hash(Vec::from_iter(shapes).join(";").as_bytes())
 }
 
 /// Replaces each value by `?`. Lists of `IN` and rows of `VALUES` are alike at any length.

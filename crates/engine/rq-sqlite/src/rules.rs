@@ -20,7 +20,10 @@
 pub const OLDEST_RULES: u32 = 1;
 
 /// The newest rules this program knows.
-pub const NEWEST_RULES: u32 = 10;
+pub const NEWEST_RULES: u32 = 11;
+
+/// The rules of version 0.12.0.
+pub const RULES_11: u32 = 11;
 
 /// The rules of versions 0.9.0 to 0.11.0.
 pub const RULES_10: u32 = 10;
@@ -41,7 +44,7 @@ pub const RULES_6: u32 = 6;
 pub const RULES_5: u32 = 5;
 
 /// The rules of a statement's entry, in a cluster whose members all know `rules`, which are 5 or newer.
-pub fn statement_rules(rules: u32) -> u32 {
+pub(crate) fn statement_rules(rules: u32) -> u32 {
     if rules == UNDO { RULES_6 } else { rules }
 }
 

@@ -1,7 +1,7 @@
 //! Errors of single requests and of whole bodies, and their codes.
 
 use rq_api::error::Code;
-use rq_node::{Error, Node, SessionError, StatementError};
+use rq_node::{Error, SessionError, StatementError};
 use rq_sql::ErrorKind;
 use serde::Serialize;
 
@@ -81,8 +81,8 @@ impl HranaError {
         Self { message: message.into(), code, extended_code: None, kind: ErrorKind::Other }
     }
 
-    /// Converts the error of a session on `node`.
-    pub(crate) fn of(error: SessionError, node: &Node) -> Self {
+    /// Converts the error of a session.
+    pub(crate) fn of(error: SessionError) -> Self {
         match error {
             SessionError::Statement(error) | SessionError::Aborted(error) => match error {
                 StatementError { kind: ErrorKind::ResultTooLarge, message, .. } => {
@@ -92,7 +92,7 @@ impl HranaError {
                     Self { kind, ..Self::sqlite(code, message) }
                 }
             },
-            SessionError::Node(error) => Self::of_node(&error, node),
+            SessionError::Node(error) => Self::of_node(&error),
         }
     }
 
@@ -103,12 +103,9 @@ impl HranaError {
         Self { extended_code: Some(extended.unwrap_or(primary)), ..Self::new(primary, message) }
     }
 
-    fn of_node(error: &Error, node: &Node) -> Self {
+    fn of_node(error: &Error) -> Self {
         let code = match error.code() {
             Code::OutcomeUnknown => OUTCOME_UNKNOWN,
-            _ if matches!(error, Error::Refused(..)) && !node.supports_sessions() => {
-                "UPGRADE_REQUIRED"
-            }
             Code::NotAuthorizedStatement | Code::DisallowedPragma | Code::Unauthorized => {
                 "SQLITE_AUTH"
             }

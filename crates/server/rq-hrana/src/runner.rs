@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use rq_node::{
-    AtomicOutcome, Caller, Intent, Node, SessionError, SessionSql, SessionStatement,
-    StatementOutput,
+    AtomicOutcome, Caller, Intent, SessionError, SessionSql, SessionStatement, StatementOutput,
 };
 use rq_sql::{
     Column, End, ResultSink, SinkError, ValueRef,
@@ -31,7 +30,6 @@ pub(crate) type Sink = Box<dyn ResultSink + Send>;
 
 /// How the statements of a request run.
 pub(crate) struct Context {
-    pub(crate) node: Node,
     pub(crate) caller: Caller,
     /// When statements are interrupted, so that the response is ready before the HTTP request times out.
     pub(crate) deadline: Option<Instant>,
@@ -46,7 +44,7 @@ pub(crate) struct Context {
 impl Context {
     /// Converts the error of a session.
     pub(crate) fn failure(&self, error: SessionError) -> HranaError {
-        let failure = HranaError::of(error, &self.node);
+        let failure = HranaError::of(error);
         let code = failure.extended_code.filter(|_| self.extends_codes).unwrap_or(failure.code);
         HranaError { code, ..failure }
     }

@@ -157,7 +157,6 @@ impl Hrana {
 
     fn context(&self, call: &HranaRequest) -> Context {
         Context {
-            node: self.streams.node.clone(),
             caller: call.caller.clone(),
             deadline: deadline(call),
             halt_error: None,

@@ -116,8 +116,6 @@ pub struct Plan {
     pub entry: Option<UndoEntry>,
     /// A line of JSON for each row that the entry skips.
     pub skipped_rows: Vec<u8>,
-    /// See [`UndoEntry::has_steps`]. This is known after a dry run too.
-    pub has_steps: bool,
 }
 
 impl From<UndoReport> for Plan {
@@ -185,7 +183,7 @@ impl Planner {
             UndoOutcome::Planned
         };
         let entry = (outcome == UndoOutcome::Planned && !request.dry_run).then_some(entry);
-        Ok(Plan { has_steps: outline.has_steps(), ..self.into_plan(outcome, entry, database)? })
+        self.into_plan(outcome, entry, database)
     }
 
     /// Returns the entry of the last trial; `None` after a refusal.

@@ -24,7 +24,6 @@ async fn try_forget(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
         ))
     })?;
     let node = call.service.node().map_err(|failure| error::text_reply(call, &failure, ""))?;
-    node.check_can_forget().map_err(|refusal| error::text_reply(call, &refusal, ""))?;
     match node.forget_history(request.until.as_millisecond(), &call.route()).await {
         Ok(()) => Ok(Reply::empty(StatusCode::OK)),
         Err(failure) => Err(error::text_reply(call, &failure, "")),

@@ -51,11 +51,11 @@ async fn try_change(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
 
 /// The part of `/status` on which clients rate a change.
 pub(crate) fn status(node: &Node) -> MembershipStatus {
-    let VersionedMembers { version, supports_holds, members } = node.versioned_members();
+    let VersionedMembers { version, members } = node.versioned_members();
     let members = members.into_iter().map(|(member, expiry_ms)| {
         let drained_until =
             expiry_ms.map(|expiry| Timestamp::from_millisecond(expiry).unwrap_or(Timestamp::MAX));
         (member.id, MemberRole { voter: member.voter, drained_until })
     });
-    MembershipStatus { version, supports_holds, members: members.collect() }
+    MembershipStatus { version, supports_holds: true, members: members.collect() }
 }

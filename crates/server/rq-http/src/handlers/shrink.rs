@@ -34,7 +34,6 @@ async fn try_shrink(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
         return Err(error::bad_request("max_pages must be at least 1"));
     }
     let node = call.service.node().map_err(|failure| error::text_reply(call, &failure, ""))?;
-    node.check_can_shrink().map_err(|refusal| error::text_reply(call, &refusal, ""))?;
     let shrink_call = ShrinkCall {
         is_dry_run: request.dry_run,
         restarts: request.restart,

@@ -18,8 +18,6 @@ use rq_sync::lock;
 
 /// A voter counts as having at least this much memory, which gives the lowest valid limits.
 const MEMORY_MIN: u64 = 128 << 20;
-/// The default of `-limit-write-memory` on a large machine.
-const WRITE_MEMORY_DEFAULT: u64 = 1 << 30;
 /// The memory that a voter needs for each byte of `-limit-write-memory`.
 const MEMORY_PER_VALUE_BYTE: u64 = 2;
 /// The memory that a voter needs for each byte of a request.
@@ -93,17 +91,6 @@ impl WriteLimits {
         reported.retain(|raft_id, _| voters.contains(raft_id));
         self.smallest
             .store(reported.values().copied().min().unwrap_or(u64::MAX), Ordering::Relaxed);
-    }
-
-    /// Derives the memory of a release before 0.8.0 from its settings. If this node has an explicit
-    /// `-limit-write-memory`, that member probably has one too, which does not reflect its memory.
-    pub(crate) fn estimate_memory(&self, settings: Settings) -> u64 {
-        let limit = settings.budget.memory;
-        if (1..WRITE_MEMORY_DEFAULT).contains(&limit) && !self.own_limits.explicit.write_memory {
-            limit * MEMORY_PER_VALUE_BYTE
-        } else {
-            u64::MAX
-        }
     }
 
     /// The memory of the smallest voter, if that is less than this node's.
@@ -200,7 +187,6 @@ mod tests {
     fn the_smallest_voter_counts_until_it_grows_or_leaves() {
         let limits = beside_small_members(ExplicitLimits::default());
         assert_eq!(mebibytes(&limits), (32, 128));
-        assert_eq!(limits.estimate_memory(limits.settings()), 256 << 20);
         limits.update([].into_iter(), &[1, 2]);
         assert_eq!(mebibytes(&limits), (32, 128));
         limits.update([(1, 8 << 30)].into_iter(), &[1, 2]);

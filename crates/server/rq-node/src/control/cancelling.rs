@@ -107,7 +107,6 @@ impl Cancel<'_> {
                 Ok(report) if report.applied_index >= self.index => {
                     return Err(CancelError::TooLate(name.clone()));
                 }
-                Ok(report) if report.stays_compatible => "runs with -stay-compatible",
                 Ok(report) if report.has_promised => return Ok(()),
                 Ok(report) if !report.is_before(self.index) => {
                     "is committing it, or may have applied it before a reboot"
@@ -118,7 +117,6 @@ impl Cancel<'_> {
                     deadline = Instant::now() + DECIDER_TIMEOUT;
                     "was still running it when this node stopped"
                 }
-                Err(Error::UnknownCall(_)) => "runs a version before 0.8.0",
                 Err(Error::Unauthorized(_)) => "does not give this user the permission leader-ops",
                 Err(_) => "is unreachable, and every member must agree",
             };

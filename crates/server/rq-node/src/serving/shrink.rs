@@ -9,9 +9,7 @@ use futures_util::future::join_all;
 use rq_api::error::Code;
 use rq_security::Credentials;
 use rq_sql::Outcome;
-use rq_sqlite::{
-    Maintenance, PageReadError, RULES_10, ShrinkAction, ShrinkError, ShrinkStep, Shrinker,
-};
+use rq_sqlite::{Maintenance, PageReadError, ShrinkAction, ShrinkError, ShrinkStep, Shrinker};
 use rq_storage::Execution;
 use tokio::{
     sync::{Mutex, OwnedMutexGuard},
@@ -83,22 +81,6 @@ impl Shrinks {
         Self { transactions, job: Arc::default() }
     }
 
-    /// Checks that all members can apply a step.
-    pub(crate) fn check_rules(&self) -> Result<(), Error> {
-        let members = self.transactions.replication.consensus.members();
-        match members.iter().find(|member| member.peer.rules < RULES_10) {
-            Some(older) => Err(Error::Refused(
-                Code::NotImplemented,
-                format!(
-                    "shrinking needs rq 0.9.0 or later on every member, without -stay-compatible: \
-                 finish the upgrade of node {}",
-                    older.peer.name
-                ),
-            )),
-            None => Ok(()),
-        }
-    }
-
     /// Frees the memory of a job that no client will continue.
     pub(crate) fn forget_abandoned(&self) {
         if let Ok(mut job) = self.job.try_lock() {
@@ -114,7 +96,6 @@ impl Shrinks {
         credentials: Option<Credentials>,
     ) -> Result<ShrinkProgress, Error> {
         let Transactions { writes, reads, state, replication, .. } = &*self.transactions;
-        self.check_rules()?;
         if call.is_dry_run {
             reads.sync(ROUND_TIMEOUT).await?;
             let damaged = writes.damaged_members().await;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use rq_sqlite::OLDEST_RULES;
 use tokio::time::Instant;
 
 use crate::{Backup, CopyError, CopyForm, DatabaseCopy, Error, Node};
@@ -82,7 +81,7 @@ impl Node {
         Ok(self.leading_term().is_some())
     }
 
-    /// Copies the database. Just after all members were upgraded, waits for the entry that ends the oldest rules.
+    /// Copies the database. Just after an upgrade, waits for the entry that ends the oldest rules.
     async fn copy_after_upgrade(
         &self,
         form: CopyForm,
@@ -95,9 +94,7 @@ impl Node {
             let next = inner.state.progress.applied().index + 1;
             let copied = self.copy_database(form, own, timeout).await;
             let remaining = deadline.saturating_duration_since(Instant::now());
-            let is_upgrading = matches!(copied, Err(CopyError::OldRules))
-                && (self.is_alone() || inner.replication.consensus.rules() > OLDEST_RULES);
-            if !is_upgrading
+            if !matches!(copied, Err(CopyError::OldRules))
                 || remaining.is_zero()
                 || inner.state.progress.wait_applied(next, remaining).await.is_err()
             {

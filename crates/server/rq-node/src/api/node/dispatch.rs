@@ -18,11 +18,12 @@ use std::{
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rq_security::{Access, AccessDecision, Credentials, Permission};
-use rq_transport::{Handler, IdentityProbe, Lane};
+use rq_transport::{Handler, IdentityProbe, Lane, ReleaseProbe};
 
 use crate::{
     ClientScope, Error, Node, RequestKind,
     api::node::Inner,
+    base::compatibility::{PREVIOUS_RULES, check_previous_release},
     base::{
         call_kind::{PROBE, RAFT, SERVICE},
         command::{
@@ -82,6 +83,17 @@ impl Handler for Service {
         identity_probe(members.map(|member| member.raft_id).collect())
     }
 
+    fn release_probe(&self) -> Option<ReleaseProbe> {
+        let members = self.inner.upgrade()?.replication.consensus.members();
+        let lagging = members.into_iter().find(|member| member.peer.rules < PREVIOUS_RULES);
+        let check = move |response: Bytes| {
+            let lagging = lagging.as_ref().map(|member| member.peer.name.as_str());
+            // A node sends an empty response to a kind of call that it does not know.
+            check_previous_release(!response.is_empty(), lagging)
+        };
+        Some(ReleaseProbe { request: Bytes::from_static(&[PROBE]), check: Box::new(check) })
+    }
+
     fn handle(&self, lane: Lane, mut request: Bytes) -> BoxFuture<'static, Bytes> {
         if lane == Lane::Bulk {
             return self.receiver.handle(request);
@@ -95,7 +107,6 @@ impl Handler for Service {
                 let raft = Arc::clone(&self.raft);
                 Box::pin(async move { raft.handle(request).await })
             }
-            // Releases before 0.11.0 send an empty response, as to any unknown kind.
             PROBE => Box::pin(std::future::ready(Bytes::from_static(&[PROBE]))),
             SERVICE => {
                 let inner = self.inner.upgrade();

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use rq_api::error::Code;
-use rq_sqlite::RULES_8;
 
 use crate::{Error, Node, Route, api::node::Inner, replication::rpc::message::RpcRequest};
 
@@ -11,14 +10,6 @@ use crate::{Error, Node, Route, api::node::Inner, replication::rpc::message::Rpc
 const CLOCK_TOLERANCE_MS: i64 = 1000;
 
 impl Node {
-    /// Checks that no member is known to run a version that cannot forget.
-    ///
-    /// # Errors
-    /// The upgrade is not finished.
-    pub fn check_can_forget(&self) -> Result<(), Error> {
-        self.inner.check_can_forget()
-    }
-
     /// Makes all members, present and future, forget the writes up to a time in milliseconds since 1970.
     ///
     /// # Errors
@@ -33,22 +24,7 @@ impl Node {
 }
 
 impl Inner {
-    fn check_can_forget(&self) -> Result<(), Error> {
-        let members = self.replication.consensus.members();
-        match members.iter().find(|member| member.peer.rules < RULES_8) {
-            Some(older) => Err(Error::Refused(
-                Code::NotImplemented,
-                format!(
-                    "forgetting needs rq 0.7.0 or later on every member: upgrade node {}",
-                    older.peer.name
-                ),
-            )),
-            None => Ok(()),
-        }
-    }
-
     pub(super) async fn forget_here(&self, until_ms: i64) -> Result<(), Error> {
-        self.check_can_forget()?;
         let now_ms = self.base.environment.clock.now_ms();
         if until_ms > now_ms.saturating_add(CLOCK_TOLERANCE_MS) {
             return Err(Error::Refused(

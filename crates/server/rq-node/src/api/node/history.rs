@@ -9,7 +9,6 @@ use rq_history::{
     status::HistoryStatus,
 };
 use rq_security::{AccessDecision, Credentials, Permission};
-use rq_sqlite::{RULES_8, UNDO};
 
 use crate::{
     Error, Node, Route, UndoResponse,
@@ -120,14 +119,6 @@ impl Inner {
     ) -> Result<UndoResponse, Error> {
         let router = &self.replication.router;
         let leader = router.find_leader(attempt).await?;
-        if self.replication.consensus.rules() < UNDO {
-            return Ok(UndoResponse::unsupported("undo", "0.6.0"));
-        }
-        if (request.set_aside || request.copy.is_some())
-            && self.replication.consensus.rules() < RULES_8
-        {
-            return Ok(UndoResponse::unsupported("this option of undo", "0.7.0"));
-        }
         let Leader::Remote(leader) = leader else {
             return self.undo_here(request, route.credentials.clone()).await;
         };

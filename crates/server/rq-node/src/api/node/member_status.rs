@@ -28,7 +28,7 @@ impl Node {
     /// Requests the status document of a member, which checks that the caller has the `status` permission.
     ///
     /// # Errors
-    /// The member is unreachable, rejects the credentials, or runs a version without this request.
+    /// The member is unreachable, or rejects the credentials.
     #[crate::boxed]
     pub async fn member_status(
         &self,
@@ -38,14 +38,9 @@ impl Node {
     ) -> Result<Bytes, Error> {
         let client = &self.open_inner()?.replication.client;
         let request = RpcRequest::Status(member.id.clone());
-        match client.call(&member.raft_addr, request, credentials, timeout).await {
-            Ok(RpcResponse::Status(document)) => Ok(document),
-            Ok(other) => Err(unexpected(&member.raft_addr, &other)),
-            Err(Error::UnknownCall(_)) => {
-                let reason = "it runs an older version, which reports its status only to clients";
-                Err(Error::Request(Code::NotImplemented, reason.to_owned()))
-            }
-            Err(error) => Err(error),
+        match client.call(&member.raft_addr, request, credentials, timeout).await? {
+            RpcResponse::Status(document) => Ok(document),
+            other => Err(unexpected(&member.raft_addr, &other)),
         }
     }
 

@@ -1,7 +1,5 @@
 //! Entry points for forming a cluster and changing its members (`cluster`).
 
-use rq_api::error::Code;
-
 use crate::{
     Error, Formation, MemberChange, Node, VersionedMembers,
     replication::rpc::{
@@ -53,13 +51,7 @@ impl Node {
         let inner = self.open_inner()?;
         let request = RpcRequest::SetVote(SetVote { name: name.to_owned(), votes });
         let here = inner.control.membership.set_vote_here(name, votes);
-        inner.replication.router.change_on_leader(route, request, here).await.map_err(|error| match error {
-            Error::UnknownCall(_) => Error::Request(
-                Code::NotImplemented,
-                "the leader runs an older version that cannot do this: transfer leadership to an upgraded node".to_owned(),
-            ),
-            other => other,
-        })
+        inner.replication.router.change_on_leader(route, request, here).await
     }
 
     /// The members and their drains, with the version that [`Self::change_member`] expects.

@@ -77,8 +77,8 @@ impl Node {
     /// Each error says what is wrong and what to do; nothing was changed.
     #[crate::boxed]
     pub async fn open(options: Options, mut environment: Environment) -> Result<Self, OpenError> {
-        if let Some(release) = options.compatible_with {
-            environment.rules = environment.rules.min(release.rules);
+        if options.compatible_with.is_some() {
+            environment.rules = crate::base::compatibility::PREVIOUS_RULES;
         }
         let signs_at_start = CorruptionSigns::current();
         let (layers, repair) = LowerLayers::start(&Arc::new(options), &environment).await?;

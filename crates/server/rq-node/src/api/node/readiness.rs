@@ -49,7 +49,13 @@ impl Node {
             return Err(leader_lacks_majority(&leader));
         }
 
-        if self.is_ready() { Ok(()) } else { Err(Unready::NotCaughtUp) }
+        if self.is_ready() {
+            return Ok(());
+        }
+        Err(match inner.control.checks.awaited_copy() {
+            Some(explanation) => Unready::Fault(explanation.text),
+            None => Unready::NotCaughtUp,
+        })
     }
 
     /// Whether the node is open, has a leader, has applied what it had at start, can apply more and has not stopped.

@@ -46,15 +46,9 @@ impl Node {
             Error::Membership("no member has this node ID; see /nodes".to_owned())
         })?;
         let request = RpcRequest::Relay(RelayCall { node: member.id, step: Some(step) });
-        match client.call(&member.raft_addr, request, None, STEP_TIMEOUT).await {
-            Ok(RpcResponse::Relay(chunk)) => Ok(chunk),
-            Ok(other) => Err(unexpected(&member.raft_addr, &other)),
-            Err(Error::UnknownCall(_)) => {
-                let reason =
-                    "the node runs a version before 0.5.0; upgrade it, or connect to it directly";
-                Err(Error::Unreachable(reason.into()))
-            }
-            Err(error) => Err(error),
+        match client.call(&member.raft_addr, request, None, STEP_TIMEOUT).await? {
+            RpcResponse::Relay(chunk) => Ok(chunk),
+            other => Err(unexpected(&member.raft_addr, &other)),
         }
     }
 }

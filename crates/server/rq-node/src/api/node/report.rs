@@ -375,7 +375,7 @@ impl Inner {
             applied_index: self.state.progress.applied().index,
             // Read after the applied index, so that no skipped entry appears as applied.
             parking: Some(Box::new(self.state.engine.parking.report())),
-            rules: Some(self.base.environment.rules),
+            rules: self.base.environment.rules,
             sqlite: self.base.environment.sqlite_field(),
         }
     }

@@ -169,7 +169,7 @@ impl Inner {
         loop {
             let leader = self.replication.router.find_leader(&mut attempt).await?;
             forwarded.add(matches!(leader, Leader::Remote(_)).into());
-            let result = if self.can_tag(request) {
+            let result = if Self::can_tag(request) {
                 self.send_tagged(request, &leader, route, &mut attempt).await
             } else {
                 self.send(request, None, &leader, route, &attempt).await
@@ -276,7 +276,7 @@ impl Node {
         if consensus.is_alone() || (leads && memory.check_forwardable(&request.statements).is_err())
         {
             // No second attempt is possible, so the request need not be copied.
-            let can_tag = inner.can_tag(&request);
+            let can_tag = Inner::can_tag(&request);
             let scope = ClientScope::current();
             if can_tag && scope.origin().is_some_and(|origin| origin.queued_requests > 0) {
                 return Box::pin(inner.run_queued_batch(request, route)).await;

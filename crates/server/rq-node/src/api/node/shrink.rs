@@ -13,14 +13,6 @@ use crate::{
 };
 
 impl Node {
-    /// Checks that no member is known to run a version that cannot shrink.
-    ///
-    /// # Errors
-    /// The upgrade is not finished.
-    pub fn check_can_shrink(&self) -> Result<(), Error> {
-        self.inner.serving.shrinks.check_rules()
-    }
-
     /// Continues the leader's shrink, or begins one. A call changes no row, so it is always safe to repeat.
     ///
     /// # Errors

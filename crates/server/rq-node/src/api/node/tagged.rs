@@ -16,7 +16,6 @@
 //! skips entries (snapshot, repair), stops, or reaches the request's timeout first.
 
 use rq_security::Credentials;
-use rq_sqlite::SESSIONS;
 
 use crate::{
     AcceptedRequest, ClientScope, Error, Request, RequestKind, Route,
@@ -28,10 +27,9 @@ use crate::{
 };
 
 impl Inner {
-    /// Whether a request may write, fits into one entry, and goes to a leader that knows tags.
-    pub(super) fn can_tag(&self, request: &Request) -> bool {
+    /// Whether a request may write, and fits into one entry.
+    pub(super) fn can_tag(request: &Request) -> bool {
         request.kind != RequestKind::Query
-            && self.replication.consensus.rules() >= SESSIONS
             && !parts::is_split(&request.statements, request.transaction)
     }
 
@@ -97,10 +95,6 @@ impl Inner {
                 return Err(Error::Unreachable(
                     format!("{address}: the leader is shutting down").into(),
                 ));
-            }
-            // The leader was downgraded, and the membership does not show that yet.
-            (Err(Error::UnknownCall(_)), Some(_)) => {
-                return Box::pin(self.send(request, None, leader, route, attempt)).await;
             }
             (sent, _) => return sent,
         };

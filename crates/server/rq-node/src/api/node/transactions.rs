@@ -24,11 +24,6 @@ impl Node {
         self.inner.base.options.transactions
     }
 
-    /// Whether all members can apply the writes of sessions. False during a rolling upgrade from an older version.
-    pub fn supports_sessions(&self) -> bool {
-        self.inner.serving.writes.check_session_rules().is_ok()
-    }
-
     /// Whether foreign keys are enforced by default (`-fk`).
     pub fn enforces_foreign_keys(&self) -> bool {
         self.inner.base.options.foreign_keys

@@ -1,11 +1,7 @@
 //! Runs the statements of a session that are outside an interactive transaction, as ordinary requests.
 
-use rq_sql::{
-    ErrorKind, Outcome, Statement,
-    access::Access,
-    classify::{begins_with, mentions},
-};
-use rq_sqlite::{RESULTS_TOO_LARGE, RULES_5};
+use rq_sql::{ErrorKind, Outcome, Statement, access::Access, classify::begins_with};
+use rq_sqlite::RESULTS_TOO_LARGE;
 
 use super::{Intent, Session, SessionStatement, may_not_write};
 use crate::{
@@ -37,7 +33,6 @@ impl Session {
         self.is_autocommit()
             && !statements.is_empty()
             && statements.iter().map(SessionStatement::intent).all(is_plain)
-            && !statements.iter().any(|item| self.needs_upgrade(&item.statement))
     }
 
     /// Runs statements as one transaction that shares group commit with other requests. Check
@@ -55,16 +50,6 @@ impl Session {
         let writes = statements.iter().any(|statement| statement.intent.is_write());
         if writes && !caller.may_write {
             return Ok(AtomicOutcome::Results(vec![Err(may_not_write())]));
-        }
-        // Older rules would commit the statements even if their results cannot be delivered.
-        let has_rows = |item: &SessionStatement| {
-            item.intent.is_query() || mentions(&item.statement.sql, "returning")
-        };
-        if writes
-            && self.node.inner().replication.consensus.rules() < RULES_5
-            && statements.iter().any(has_rows)
-        {
-            return Ok(AtomicOutcome::TooLarge);
         }
         let before = (self.state, self.settings.clone());
         let statements = statements.into_iter().map(|item| item.statement).collect();
@@ -140,7 +125,7 @@ impl Session {
         let writes = request.kind == RequestKind::Execute;
         let mut route = caller.route.clone();
         if writes {
-            self.node.open_inner()?.serving.writes.check_session_rules()?;
+            self.node.open_inner()?.base.options.check_own_database()?;
             // A forwarded write must hear that the lock stayed busy, or its outcome would be unknown.
             route.timeout = route.timeout.saturating_add(self.node.transaction_limits().lock_wait);
         }

@@ -18,7 +18,7 @@ use rq_sql::{
     classify::{begins_with, mentions},
     schema::AlterColumn,
 };
-use rq_sqlite::{RULES_9, SessionState, is_true};
+use rq_sqlite::{SessionState, is_true};
 
 pub use self::autocommit::AtomicOutcome;
 pub use self::statement::{Intent, SessionSql, SessionStatement};
@@ -27,9 +27,6 @@ use crate::{
     base::request::reads_pages,
     serving::transaction::{coordinator::Coordinator, result::RowSink},
 };
-
-const ALTER_COLUMN_NEEDS_UPGRADE: &str = "ALTER COLUMN ... TO needs version 0.8.0 on every member, \
-    without -stay-compatible: finish the upgrade, or rebuild the table instead";
 
 /// A client's session on this node. Dropping it rolls back its transaction.
 ///
@@ -222,12 +219,6 @@ impl Session {
         Ok(if begins_with(sql, &["alter"]) { Vec::new() } else { description.rows.columns })
     }
 
-    /// Whether the cluster's apply rules would report a statement as a syntax error.
-    fn needs_upgrade(&self, statement: &Statement) -> bool {
-        AlterColumn::parse(&statement.sql).is_some()
-            && self.node.inner().replication.consensus.rules() < RULES_9
-    }
-
     async fn run(
         &mut self,
         SessionStatement { statement, intent }: SessionStatement,
@@ -250,9 +241,6 @@ impl Session {
         match intent {
             Intent::Rollback if follows_failed_commit => Ok(StatementOutput::default()),
             Intent::Run(Access::Write) if !caller.may_write => Err(may_not_write()),
-            Intent::Run(Access::Write) if self.needs_upgrade(&statement) => {
-                Err(SessionError::statement(ErrorKind::Sql, ALTER_COLUMN_NEEDS_UPGRADE))
-            }
             Intent::Run(access) => self.run_statement(statement, access, caller, sink).await,
             Intent::ForeignKeys(None) => Ok(flag("foreign_keys", self.state.foreign_keys)),
             Intent::QueryOnly => Ok(flag("query_only", false)),

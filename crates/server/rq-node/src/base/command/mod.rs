@@ -36,9 +36,8 @@ use prost::Message as _;
 use rq_history::Origin;
 use rq_sql::{Statement, Value};
 use rq_sqlite::{
-    Budget, EXTENSIONS, Entry, EntryId, EntryRequest, EntryTransaction, IdFloor, IdReservations,
-    Maintenance, Mode, MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, RULES_5,
-    RULES_8, RULES_10, SESSIONS, Settings, SpaceLimit, UNDO, WalSize, statement_rules,
+    Budget, Entry, EntryId, EntryRequest, EntryTransaction, IdFloor, IdReservations, Maintenance,
+    MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, Settings, SpaceLimit, WalSize,
     versioned_extensions,
 };
 use rq_undo::plan::UndoEntry;
@@ -127,31 +126,6 @@ impl Work {
             Self::Replace(_) | Self::Pages(_) | Self::Mounts(_) | Self::ForgetHistory(_) => false,
         }
     }
-
-    /// Whether a version without concurrent transactions would misread the work.
-    fn needs_reservations(&self) -> bool {
-        match self {
-            Self::Group(_) => true,
-            Self::Transaction(EntryTransaction { floors, steps, .. }) => {
-                !floors.is_empty() || steps.iter().any(|(step, _)| !step.ids.is_empty())
-            }
-            _ => false,
-        }
-    }
-
-    /// Whether the work comes from a session, and so needs the rules that introduced sessions.
-    fn needs_sessions(&self) -> bool {
-        match self {
-            Self::Batch(requests) => requests.iter().any(|it| matches!(it.mode, Mode::Session(_))),
-            Self::Transaction(_) | Self::Group(_) => true,
-            Self::Maintenance(_)
-            | Self::Replace(_)
-            | Self::Undo(_)
-            | Self::Pages(_)
-            | Self::Mounts(_)
-            | Self::ForgetHistory(_) => false,
-        }
-    }
 }
 
 /// An encoded command, with the decoded one cached if it was made or decoded on this node.
@@ -192,7 +166,7 @@ pub(crate) struct DiskAllowance {
     pub(crate) space: Option<SpaceLimit>,
 }
 
-/// Determines how many pages a request may add, from the free disk space. Rules 10 have a [`SpaceLimit`] instead.
+/// Determines how many pages a request may add, from the free disk space, if its entry has no [`SpaceLimit`].
 #[derive(Clone, Debug)]
 pub(crate) struct DiskLimit {
     /// The WAL, whose frame size gives the disk space that a page takes.
@@ -262,25 +236,9 @@ impl Stamper {
         disk: DiskAllowance,
     ) -> Payload {
         let (clock_ms, seed) = self.clock_and_seed();
-        let mut settings = self.settings(&disk);
-        if rules == OLDEST_RULES {
-            // Programs that know only the oldest rules support only the default memory limit.
-            settings.budget.memory = 0;
-        }
-        let extensions =
-            if rules < EXTENSIONS { Vec::new() } else { versioned_extensions().to_vec() };
-        // Except for rules 5, 6, 8 and 9, a database stays readable by older programs until it uses what they lack.
-        let rules = match (work.needs_sessions(), extensions.is_empty()) {
-            _ if matches!(work, Work::Undo(_)) => rules.max(UNDO),
-            _ if matches!(work, Work::Maintenance(Maintenance::Shrink(_))) => rules.max(RULES_10),
-            _ if work.needs_reservations() => rules.max(RULES_8),
-            _ if rules >= RULES_5 => statement_rules(rules),
-            (true, _) => SESSIONS,
-            (false, false) => EXTENSIONS,
-            (false, true) => rules.min(EXTENSIONS - 1),
-        };
+        let settings = self.settings(&disk);
         let mut floors = Vec::new();
-        if rules >= RULES_8 && matches!(work, Work::Batch(_)) {
+        if matches!(work, Work::Batch(_)) {
             self.reservations.expire(tokio::time::Instant::now().into_std());
             floors = self.reservations.floors();
         }
@@ -291,7 +249,7 @@ impl Stamper {
             settings,
             rules,
             sqlite,
-            extensions,
+            extensions: versioned_extensions().to_vec(),
             floors,
             space: disk.space,
             work,
@@ -550,6 +508,8 @@ impl Command {
 
 #[cfg(test)]
 mod tests {
+    use rq_sqlite::Mode;
+
     use super::*;
 
     fn command(work: Work) -> Command {

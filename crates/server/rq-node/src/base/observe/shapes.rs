@@ -74,7 +74,7 @@ pub struct StatementCounts {
     pub conflicts: u64,
     /// The rows that the statements of this shape returned or changed.
     pub rows: u64,
-    /// The rows that the statements visited in full scans. Nodes before 0.6.0 do not report them.
+    /// The rows that the statements visited in full scans.
     #[serde(default)]
     pub scanned_rows: u64,
     /// The statements' total execution time.

@@ -114,20 +114,13 @@ impl Membership {
             self.compare_settings(&self.base.write_limits.settings());
             return self.refresh_addresses().await;
         }
-        // The first release reports no settings.
         let metadata = self.replication.client.metadata(&leader.raft_addr, CONTACT_TIMEOUT).await;
-        let settings = metadata.ok().and_then(|metadata| metadata.settings).map(Into::into);
-        if let Some(settings) = &settings {
-            self.compare_settings(settings);
+        if let Some(settings) = metadata.ok().and_then(|metadata| metadata.settings) {
+            self.compare_settings(&settings.into());
         }
         let Some(RaftMember { peer: known, .. }) = self.outdated_entry() else { return };
         let Peer { raft_addr, api_url, .. } = self.own_peer();
         let is_upgrade = !self.has_moved();
-        // A leader that runs the first release cannot store apply rules. The local membership does not reveal the
-        // leader's version, because the first release writes memberships without any rules.
-        if is_upgrade && settings.is_none() {
-            return;
-        }
         if let Err(error) = self.request_entry_update(&leader).await {
             let warning = if is_upgrade {
                 format!(

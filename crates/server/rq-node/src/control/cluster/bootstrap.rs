@@ -23,12 +23,12 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rq_security::Credentials;
-use rq_sqlite::OLDEST_RULES;
 use rq_sync::lock;
 use tokio::time::Instant;
 
 use crate::{
     Error,
+    base::compatibility::PREVIOUS_RULES,
     control::cluster::{
         Membership,
         membership::{check_rules, validate_newcomer},
@@ -59,7 +59,7 @@ impl Membership {
             return Ok(());
         }
         let registration = validate_newcomer(&newcomer)
-            .and_then(|()| check_rules(&newcomer, OLDEST_RULES))
+            .and_then(|()| check_rules(&newcomer, PREVIOUS_RULES))
             .and_then(|()| self.check_different(&newcomer));
         let (name, address) = (newcomer.name.clone(), newcomer.raft_addr.clone());
         let registration = registration.and_then(|()| {
@@ -215,7 +215,7 @@ impl Membership {
             return refuse("the request has no valid cluster ID".to_owned());
         }
         validate_newcomer(&founder)?;
-        check_rules(&founder, OLDEST_RULES)?;
+        check_rules(&founder, PREVIOUS_RULES)?;
         self.check_different(&founder)?;
         if let Some(objection) = self.listen_for_survivors().await {
             return refuse(objection);

@@ -34,8 +34,6 @@ pub enum MemberChange {
 pub struct VersionedMembers {
     /// An opaque value that identifies the membership.
     pub version: String,
-    /// Whether all members can store drains.
-    pub supports_holds: bool,
     /// Each member, and when its drain expires, in milliseconds since 1970.
     pub members: Vec<(Member, Option<i64>)>,
 }
@@ -51,11 +49,7 @@ impl Membership {
                 .map(|drain| drain.since_ms.saturating_add_unsigned(drain.hold_ms));
             (consensus::member(&member.peer, member.voter), expiry)
         });
-        VersionedMembers {
-            version,
-            supports_holds: self.supports_holds(),
-            members: members.collect(),
-        }
+        VersionedMembers { version, members: members.collect() }
     }
 
     /// See [`crate::Node::change_member`].

@@ -7,7 +7,6 @@
 use std::{collections::BTreeMap, sync::Weak, time::Duration};
 
 use futures_util::future::join_all;
-use rq_sqlite::RULES_8;
 use tokio::time::Instant;
 
 use crate::{
@@ -99,11 +98,6 @@ pub(super) fn prevent_reaping(members: &[RaftMember], unreachable: &RaftMember) 
 }
 
 impl Membership {
-    /// Whether all members store drains. An older release would lose them.
-    pub(super) fn supports_holds(&self) -> bool {
-        self.replication.consensus.rules() >= RULES_8
-    }
-
     pub(super) fn is_drained(&self, raft_id: u64) -> bool {
         self.replication.consensus.drain_of(raft_id).is_some()
     }
@@ -115,11 +109,6 @@ impl Membership {
         hold: Duration,
         version: MembershipVersion,
     ) -> Result<(), Error> {
-        if !self.supports_holds() {
-            return Err(Error::Membership(
-                "a recorded drain needs rq 0.7.0 or later on every member".to_owned(),
-            ));
-        }
         self.require_quorum(member, Absence::Temporary).await?;
         let process = self.report_of(member).await.and_then(|report| report.process);
         let hold_ms = u64::try_from(hold.as_millis()).unwrap_or(u64::MAX);

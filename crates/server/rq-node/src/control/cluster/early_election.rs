@@ -13,12 +13,11 @@
 //! # Reads
 //! A firewall can refuse connections to a leader that still runs. Linearizable reads never rely on the lease. Weak reads
 //! do, so a leader serves them only while a quorum has responded more recently than condition 3 allows
-//! (`Consensus::leads_unchallenged`). Older versions do not, so all members must run this one.
+//! (`Consensus::leads_unchallenged`).
 
 use std::{sync::Weak, time::Duration};
 
 use futures_util::future::{join, join_all};
-use rq_sqlite::SESSIONS;
 
 use crate::{
     base::disk_state::DiskState, control::cluster::Membership, replication::rpc::message::Metadata,
@@ -42,7 +41,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
             node.state.progress.time_since_leader_contact().unwrap_or(Duration::MAX);
         let is_early = since_contact < node.replication.consensus.timeouts().lease;
         let pause = match node.replication.consensus.silent_term() {
-            Some(term) if is_early && node.replication.consensus.rules() >= SESSIONS => {
+            Some(term) if is_early => {
                 has_exited = has_exited || node.leader_has_exited().await;
                 if has_exited && node.is_best_candidate(term).await {
                     tracing::info!(component = "store", "the leader is gone; starting an election");

@@ -32,7 +32,7 @@ const LOSS_TIMEOUT: Duration = Duration::from_secs(1);
 impl Membership {
     /// Checks whether a member that reports a new address still runs at the old one as another process; if so, returns
     /// the reason for excluding it. The member counts as moved if the old address is unreachable, belongs to another
-    /// member, or reports no process number, as older versions and excluded nodes do.
+    /// member, or reports no process number, as an excluded node does.
     pub(crate) async fn find_duplicate(&self, newcomer: &Newcomer, known: &Peer) -> Option<String> {
         let process = newcomer.process?;
         let duplicate = |address: &str| {

@@ -485,7 +485,6 @@ impl Membership {
             sqlite: self.base.environment.sqlite_field(),
             cluster: self.base.identity.id().filter(|_| member),
             process: Some(self.process),
-            ..Newcomer::default()
         })
     }
 

@@ -18,8 +18,10 @@ use tokio::time::Instant;
 
 use crate::{
     Error,
+    base::compatibility::PREVIOUS_RULES,
     base::disk_state::DiskState,
     control::cluster::Membership,
+    replication::rpc::client::CONTACT_TIMEOUT,
     replication::{
         raft::{
             Peer,
@@ -58,7 +60,8 @@ impl Membership {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let cluster = self.base.identity.id().ok_or(Error::LeaderNotFound)?;
-        check_newcomer(&newcomer, &cluster, self.replication.consensus.rules())
+        self.admit_newcomer(&newcomer, &cluster)
+            .await
             .inspect_err(|refusal| self.record_refusal(&newcomer, refusal))
             .map_err(|refusal| Error::Membership(refusal.text))?;
         let is_present = |member: &RaftMember| {
@@ -120,6 +123,20 @@ impl Membership {
                 );
                 Ok(RpcResponse::Joined(Joined { cluster, already: false }))
             }
+        }
+    }
+
+    /// Checks that a node can be a member of this cluster, and that its release is supported.
+    async fn admit_newcomer(&self, newcomer: &Newcomer, cluster: &str) -> Result<(), PeerFailure> {
+        check_newcomer(newcomer, cluster, self.replication.consensus.rules())?;
+        if newcomer.rules > PREVIOUS_RULES {
+            return Ok(());
+        }
+
+        // Several releases have these rules. A call shows whether this node could replicate to it.
+        match self.replication.client.metadata(&newcomer.raft_addr, CONTACT_TIMEOUT).await {
+            Err(Error::Unreachable(failure)) if failure.is(PeerErrorKind::Version) => Err(failure),
+            _ => Ok(()),
         }
     }
 

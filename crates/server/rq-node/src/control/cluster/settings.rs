@@ -38,15 +38,12 @@ impl Membership {
     /// Adapts the limits on writes to the memory of the voters, and of the members that will vote
     /// once they have caught up.
     pub(super) fn track_memory(&self, reports: &[Metadata]) {
-        let limits = &self.base.write_limits;
         let mut members = self.replication.consensus.members();
         members.retain(|member| member.voter || !member.peer.replica);
         let voters: Vec<_> = members.iter().map(|member| member.raft_id).collect();
-        let sizes = reports.iter().filter_map(|report| {
-            let estimate = report.settings.map(|settings| limits.estimate_memory(settings.into()));
-            Some((report.raft_id, report.memory_bytes.or(estimate)?))
-        });
-        limits.update(sizes, &voters);
+        let sizes =
+            reports.iter().filter_map(|report| Some((report.raft_id, report.memory_bytes?)));
+        self.base.write_limits.update(sizes, &voters);
     }
 
     /// Records the disks of the other voters, from a survey that began at these `proposed_bytes`.

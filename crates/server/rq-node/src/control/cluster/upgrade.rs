@@ -1,7 +1,7 @@
 //! Keeps the cluster on the old apply rules while a member is downgraded.
 //!
-//! A member announces at start which rules it supports. The first release announces nothing, and later ones need the
-//! permission to join in order to announce older rules. So a downgrade must be detected.
+//! A member announces at start which rules it supports. It needs the permission to join for that,
+//! and may be downgraded just before another member completes the upgrade. So the leader checks.
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
@@ -26,7 +26,7 @@ impl Membership {
             let address = self.base.identity.address(member.raft_id, &member.peer.raft_addr);
             let metadata =
                 self.replication.client.metadata(&address, CONTACT_TIMEOUT).await.ok()?;
-            let rules = metadata.newest_rules();
+            let rules = metadata.rules;
             (metadata.raft_id == member.raft_id && rules < member.peer.rules)
                 .then_some((member, rules))
         });

@@ -60,8 +60,6 @@ pub(crate) struct Checks {
 pub(crate) struct Copies {
     /// When the last copy was installed, and how long it took.
     pub(crate) last: Option<(Instant, Duration)>,
-    /// Whether the leader is too old to send a copy.
-    pub(crate) is_unavailable: bool,
     /// What the node waits for.
     pub(crate) status: Explanation,
 }

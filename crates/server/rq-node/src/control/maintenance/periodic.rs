@@ -8,7 +8,7 @@
 //! | removal of old history and change records | every [`POLL_INTERVAL`] | a third thread |
 //! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large for its limit or for the disk | a task |
 //! | VACUUM, optimize | `-auto-vacuum-int`, `-auto-optimize-int` (`schedule`) | the same task, through the log |
-//! | end of an upgrade | all members know newer rules than the database has | the same task, through the log |
+//! | end of an upgrade | the database has the layout of the oldest rules | the same task, through the log |
 //!
 //! With inline execution there is no thread: the task does its work as well, in simulated time.
 //!
@@ -22,7 +22,7 @@ use std::{
 };
 
 use rq_sql::Statement;
-use rq_sqlite::{Maintenance, OLDEST_RULES};
+use rq_sqlite::Maintenance;
 use rq_storage::{Execution, Log};
 
 use crate::{
@@ -321,9 +321,7 @@ impl MaintenanceTask {
 /// Proposes an entry if the database waits for one to leave the oldest rules: an idle cluster would have no backups
 /// otherwise. Returns whether it has left them.
 async fn end_upgrade(maintainer: &Maintainer) -> bool {
-    if !maintainer.replication.consensus.leads()
-        || maintainer.replication.consensus.rules() == OLDEST_RULES
-    {
+    if !maintainer.replication.consensus.leads() {
         return false;
     }
     let has_old_rules = maintainer.state.engine.readers.has_old_rules();

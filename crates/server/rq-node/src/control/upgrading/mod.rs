@@ -10,8 +10,7 @@
 //!    power cut could undo an acknowledged entry, which rule 2 would run again.
 //! 4. Only the SQLite of most voters proposes SQL (`raft/versions.rs`); another leader hands over (`disk_watch`).
 //!    Otherwise the last old node would stop with the only current database.
-//! 5. Under apply rules 1 to 5, only their SQLite proposes SQL, because the programs with those rules do not park.
-//! 6. A node with the leading SQLite is ready once the handover is complete, so that a rollout waits for it. Other
+//! 5. A node with the leading SQLite is ready once the handover is complete, so that a rollout waits for it. Other
 //!    nodes are ready after one copy, because under load they never catch up (`status`).
 //!
 //! `testing/scenarios/scripted/upgrades.rs` tests each rule.
@@ -53,17 +52,7 @@ pub(crate) struct Polled {
 
 impl Polled {
     fn applied_index(&self) -> u64 {
-        match &self.report {
-            // The second release does not report the index, but applies what is committed before it sends a copy.
-            Some(Metadata {
-                applied_index: 0,
-                rules: None,
-                settings: Some(_),
-                commit_index,
-                ..
-            }) => *commit_index,
-            report => report.as_ref().map_or(0, |report| report.applied_index),
-        }
+        self.report.as_ref().map_or(0, |report| report.applied_index)
     }
 
     /// Whether the node is running, and is about to pass an entry of this SQLite version.
@@ -115,9 +104,6 @@ pub(crate) async fn advance(node: &Checks, parked: &ParkedEntry, version: Sqlite
     if let Some(source) = source(&others, index) {
         return copy(node, source, index).await;
     }
-    // The first release sends no copies.
-    let mut reports = others.iter().filter_map(|other| other.report.as_ref());
-    lock(&node.copies).is_unavailable = reports.any(|it| it.leads && it.newest_rules() == 0);
     let differs = |other: &&Polled| {
         other.is_member && other.report.as_ref().is_none_or(|it| it.sqlite_version() != own)
     };

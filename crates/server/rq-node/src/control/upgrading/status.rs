@@ -1,6 +1,5 @@
 //! What a node reports while the members run different versions of SQLite: its readiness, and what it waits for.
 
-use rq_sqlite::{OLDEST_RULES, RULES_6};
 use rq_sync::lock;
 
 use crate::{
@@ -12,17 +11,12 @@ use crate::{
 };
 
 impl Checks {
-    /// Applies rule 6 to a node that has started. `has_caught_up` says whether it has applied all committed entries.
+    /// Applies rule 5 to a node that has started. `has_caught_up` says whether it has applied all committed entries.
     pub(crate) fn may_become_ready(&self, view: &View, has_caught_up: bool) -> bool {
         let (consensus, own) = (&self.replication.consensus, self.base.environment.sqlite());
         let is_announced =
             consensus.sqlite_of(self.base.identity.raft_id).is_none_or(|it| it == own);
-        // A leader that runs the first release cannot record the announcement.
-        if !is_announced
-            && (consensus.rules() > OLDEST_RULES
-                || !consensus.leader_differs_from(own)
-                || view.leads)
-        {
+        if !is_announced {
             return false;
         }
         if consensus.leading_sqlite() == Some(own) {
@@ -31,8 +25,7 @@ impl Checks {
                 && self.state.progress.applied().term == view.term;
             return has_caught_up && (is_uniform || is_handed_over);
         }
-        let copies = lock(&self.copies);
-        has_caught_up || copies.last.is_some() || copies.is_unavailable
+        has_caught_up || lock(&self.copies).last.is_some()
     }
 
     /// What this node waits for because of the versions of SQLite.
@@ -47,7 +40,8 @@ impl Checks {
         })
     }
 
-    fn awaited_copy(&self) -> Option<Explanation> {
+    /// Why this node has parked at an entry of another SQLite, if it has.
+    pub(crate) fn awaited_copy(&self) -> Option<Explanation> {
         let ParkedEntry { index, obstacle: Obstacle::OtherSqlite(version), .. } =
             self.state.engine.parking.parked()?
         else {
@@ -74,10 +68,8 @@ impl Checks {
         let members = consensus.members().into_iter().map(|member| member.peer);
         let names: Vec<_> =
             members.filter(|it| it.sqlite_version() == leading).map(|it| it.name).collect();
-        let extent =
-            if consensus.rules() < RULES_6 { "every member runs" } else { "most voters run" };
         Some(format!(
-            "waiting for a leader with SQLite {leading}, until {extent} {own}: start, upgrade or remove node {}",
+            "waiting for a leader with SQLite {leading}, until most voters run {own}: start, upgrade or remove node {}",
             names.join(" and node ")
         ))
     }

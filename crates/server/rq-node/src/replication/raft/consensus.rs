@@ -470,7 +470,7 @@ impl Consensus {
             .then(|| metrics.local_committed.map_or(0, |id| id.index()))
     }
 
-    /// The newest apply rules that all members support.
+    /// The apply rules of the next entry; see [`membership::rules`].
     pub(crate) fn rules(&self) -> u32 {
         membership::rules(self.metrics.borrow_watched().membership_config.membership())
     }

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::{Membership, StoredMembership};
 use prost::Message as _;
-use rq_sqlite::{EntryId, OLDEST_RULES};
+use rq_sqlite::EntryId;
 
 use super::{Drain, LogId, Peer, TypeConfig, entry_id, log_id};
+use crate::base::compatibility::PREVIOUS_RULES;
 
 /// A membership in openraft's form.
 pub(crate) type ClusterMembership = Membership<u64, Peer>;
@@ -104,10 +105,13 @@ pub(crate) fn stored(record: Option<&(EntryId, Vec<u8>)>) -> Result<Stored, Stri
     }
 }
 
-/// The newest apply rules that all members support. A member that does not report its rules supports only the oldest.
+/// The apply rules of the next entry: the newest that all members support.
+///
+/// A member that is recorded with rules older than those of the previous release does not count.
+/// It receives no entry until it has been upgraded (`base/compatibility.rs`).
 pub(crate) fn rules(membership: &ClusterMembership) -> u32 {
     let least = membership.nodes().map(|(_, peer)| peer.rules).min();
-    least.unwrap_or_default().max(OLDEST_RULES)
+    least.unwrap_or_default().max(PREVIOUS_RULES)
 }
 
 /// The entry a membership came from.

@@ -1,14 +1,13 @@
 //! Which version of SQLite leads the cluster, according to the membership; `control/upgrading` has the rules.
 
 use openraft::rt::WatchReceiver as _;
-use rq_sqlite::RULES_6;
 
 use super::{
     Peer,
     consensus::Consensus,
     membership::{self, ClusterMembership},
 };
-use crate::base::sqlite_version::SqliteVersion;
+use crate::base::{compatibility::PREVIOUS_RULES, sqlite_version::SqliteVersion};
 
 impl Consensus {
     /// The only version under which SQL may be proposed; `None` if no version has a majority, so that any may lead.
@@ -48,11 +47,10 @@ impl Consensus {
 
 fn leading(members: &ClusterMembership) -> Option<SqliteVersion> {
     let voters = members.get_joint_config().last()?;
-    let rules = membership::rules(members);
-    if rules < RULES_6 {
-        return Some(SqliteVersion::decode(rules, 0));
-    }
-    let versions = voters.iter().filter_map(|id| members.get_node(id)).map(Peer::sqlite_version);
+
+    // A voter that is recorded with an older release can return only after its upgrade.
+    let version = |peer: &Peer| SqliteVersion::decode(peer.rules.max(PREVIOUS_RULES), peer.sqlite);
+    let versions = voters.iter().filter_map(|id| members.get_node(id)).map(version);
     let has_majority = |version: &SqliteVersion| {
         versions.clone().filter(|other| other == version).count() > voters.len() / 2
     };

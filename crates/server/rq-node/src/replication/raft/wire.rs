@@ -45,7 +45,7 @@ pub(crate) struct Header {
     pub(crate) cluster: String,
     /// The recipient's Raft ID.
     pub(crate) to: u64,
-    /// The recipient's node ID; empty if the sender runs an older version.
+    /// The recipient's node ID.
     pub(crate) name: String,
     /// The sender's Raft ID.
     pub(crate) from: u64,
@@ -78,8 +78,7 @@ pub(crate) enum RaftRequest {
 #[derive(Debug)]
 pub(crate) enum RaftResponse {
     Append(AppendResponse),
-    /// An append has succeeded on a node that nobody reads from; see `commit_notices`. To an older version, this is a
-    /// plain success.
+    /// An append has succeeded on a node that nobody reads from; see `commit_notices`.
     AppendedUnread,
     Vote(VoteResponse<TypeConfig>),
     /// Whether a leadership transfer was accepted, or why not.

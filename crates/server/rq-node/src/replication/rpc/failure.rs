@@ -4,14 +4,13 @@
 //! assumption.
 
 use rq_api::error::Code;
-use rq_text::older_releases;
 
 use crate::{
     Error, Member,
     base::error_codes::{self, ErrorCodes},
 };
 
-/// The values of `second` that tell apart the errors with number 15. Releases before 0.8.0 send 0.
+/// The values of `second` that tell apart the errors with number 15.
 const UNKNOWN_CALL: u64 = 1;
 const DATABASE_CHANGED: u64 = 2;
 const READ_TRANSACTION_EXPIRED: u64 = 3;
@@ -31,7 +30,7 @@ pub(crate) struct ErrorMessage {
     leader: Option<MemberMessage>,
     #[prost(message, optional, tag = "6")]
     codes: Option<ErrorCodes>,
-    /// The name of the error's code, if its number does not determine that. Releases before 0.10.0 send none.
+    /// The name of the error's code, if its number does not determine that.
     #[prost(string, tag = "7")]
     code: String,
 }
@@ -74,7 +73,6 @@ impl From<Error> for ErrorMessage {
             Error::StaleRead => plain(6),
             Error::DeadlineExceeded => plain(7),
             Error::EnqueueTimeout => plain(8),
-            // Older versions ignore the cause.
             Error::BehindLongWrite { is_node_limit, cause } => {
                 with_text(if is_node_limit { 8 } else { 7 }, cause)
             }
@@ -86,7 +84,6 @@ impl From<Error> for ErrorMessage {
             Error::ApplyStalled { index, reason } => Self { first: index, ..with_text(11, reason) },
             Error::TooLarge { bytes, max } => Self { first: bytes, second: max, ..plain(12) },
             Error::Overloaded => plain(13),
-            // Older versions decode this as `Overloaded`, which also means that nothing was done.
             Error::Loading => Self { first: 1, ..plain(13) },
             Error::ShuttingDown => plain(14),
             Error::Request(code, reason) => {
@@ -113,7 +110,7 @@ impl From<ErrorMessage> for Error {
         let ErrorMessage { kind, text, first, second, leader, codes, code } = message;
         let code = Code::from_name(&code);
         match kind {
-            1 => Self::Refused(code.unwrap_or_else(|| code_of_older_refusal(&text)), text),
+            1 => Self::Refused(code.unwrap_or(Code::InvalidRequest), text),
             2 => Self::NotOpen,
             3 => Self::NotReady,
             4 => Self::LeaderNotFound,
@@ -141,11 +138,10 @@ impl From<ErrorMessage> for Error {
             14 => Self::ShuttingDown,
             15 if first == 1 => Self::Cancelled,
             15 => match second {
-                0 => request_error_of_older_peer(text),
                 UNKNOWN_CALL => Self::UnknownCall(text),
                 DATABASE_CHANGED => Self::DatabaseChanged,
                 READ_TRANSACTION_EXPIRED => Self::ReadTransactionExpired,
-                _ => Self::Request(code.unwrap_or_else(|| code_of_older_failure(&text)), text),
+                _ => Self::Request(code.unwrap_or(Code::SqliteFailure), text),
             },
             17 => Self::Stopped(text),
             18 => Self::Unauthorized(text),
@@ -157,77 +153,22 @@ impl From<ErrorMessage> for Error {
     }
 }
 
-/// Tells apart the errors that share a number. Releases before 0.8.0 know only their text.
-fn request_error_of_older_peer(text: String) -> Error {
-    if older_releases::is_unknown_call(&text) {
-        Error::UnknownCall(text)
-    } else if older_releases::is_database_changed(&text) {
-        Error::DatabaseChanged
-    } else if older_releases::is_read_transaction_expired(&text) {
-        Error::ReadTransactionExpired
-    } else {
-        Error::Request(code_of_older_failure(&text), text)
-    }
-}
-
-fn code_of_older_refusal(text: &str) -> Code {
-    if older_releases::is_not_authorized(text) {
-        Code::NotAuthorizedStatement
-    } else if older_releases::is_disallowed_pragma(text) {
-        Code::DisallowedPragma
-    } else {
-        Code::InvalidRequest
-    }
-}
-
-/// The general code has the status and the exit code that such a failure has always had.
-fn code_of_older_failure(text: &str) -> Code {
-    if older_releases::is_space_limit(text) { Code::BudgetExceeded } else { Code::SqliteFailure }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn typed_errors_keep_the_encoding_of_released_versions() {
-        let unknown = |text: &'static str| (Error::UnknownCall(text.to_owned()), text);
-        for (error, text) in [
-            (
-                Error::DatabaseChanged,
-                "the database was changed while the text was run on a copy of it: load it again",
-            ),
-            (
-                Error::ReadTransactionExpired,
-                "sql: transaction has already been committed or rolled back",
-            ),
-            unknown("malformed request: empty request"),
-            unknown("a request without content"),
-        ] {
-            let released =
-                ErrorMessage { kind: 15, text: text.to_owned(), ..ErrorMessage::default() };
-            assert_eq!(ErrorMessage { second: 0, ..error.clone().into() }, released);
-            for sent in [error.clone(), Error::internal(text)] {
+    fn errors_that_share_a_number_stay_distinct() {
+        let unknown_call = Error::UnknownCall("a request without content".to_owned());
+        for error in [Error::DatabaseChanged, Error::ReadTransactionExpired, unknown_call] {
+            for sent in [Error::internal(error.to_string()), error] {
                 assert_eq!(Error::from(ErrorMessage::from(sent.clone())), sent);
             }
-            assert_eq!(Error::from(released), error);
         }
     }
 
     #[test]
-    fn a_code_travels_in_a_field_that_older_releases_neither_send_nor_need() {
-        let space = rq_sql::messages::SpaceExceeded { node: "1", free: 9, budget: 3 }.to_string();
-        for (error, kind) in [
-            (Error::Request(Code::BudgetExceeded, space), 15),
-            (Error::Request(Code::SqliteFailure, "another failure".to_owned()), 15),
-            (Error::Refused(Code::NotAuthorizedStatement, "not authorized: a".to_owned()), 1),
-            (Error::Refused(Code::DisallowedPragma, "disallowed pragma: a".to_owned()), 1),
-            (Error::Refused(Code::InvalidRequest, "another refusal".to_owned()), 1),
-        ] {
-            let sent = ErrorMessage::from(error.clone());
-            assert_eq!((sent.kind, &sent.text), (kind, &error.to_string()));
-            assert_eq!(Error::from(ErrorMessage { code: String::new(), ..sent }), error);
-        }
+    fn every_code_is_transmitted() {
         for code in rq_api::error::TABLE.iter().map(|entry| entry.code) {
             let text = || "not authorized".to_owned();
             for error in [Error::Refused(code, text()), Error::Request(code, text())] {

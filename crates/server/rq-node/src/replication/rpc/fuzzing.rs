@@ -206,7 +206,7 @@ fn responses() -> Vec<Bytes> {
     };
     let metadata = Metadata {
         parking: None,
-        rules: None,
+        rules: 10,
         sqlite: 0,
         name: "n".to_owned(),
         raft_id: 9,

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use rq_sqlite::{Budget, SESSIONS, Settings};
+use rq_sqlite::{Budget, Settings};
 use rq_text::peer::PeerFailure;
 
 use crate::{
@@ -39,9 +39,7 @@ pub(crate) struct Newcomer {
     /// Whether the node joins as a read replica.
     #[prost(bool, tag = "5")]
     pub(crate) replica: bool,
-    /// Always 1. The first release rejects any other value.
-    #[prost(sint64, required, default = "1", tag = "6")]
-    pub(crate) epoch: i64,
+    // Tag 6 is retired.
     /// The newest apply rules that the node supports.
     #[prost(uint32, tag = "7")]
     pub(crate) rules: u32,
@@ -157,8 +155,8 @@ pub(crate) struct Metadata {
     #[prost(message, optional, boxed, tag = "40")]
     pub(crate) parking: Option<Box<ParkingReport>>,
     /// The newest apply rules that the node supports.
-    #[prost(uint32, optional, tag = "41")]
-    pub(crate) rules: Option<u32>,
+    #[prost(uint32, tag = "41")]
+    pub(crate) rules: u32,
     /// The node's SQLite version, encoded; see [`SqliteVersion::decode`].
     #[prost(uint32, tag = "42")]
     pub(crate) sqlite: u32,
@@ -201,15 +199,9 @@ impl Metadata {
         (self.last_term, self.last_index)
     }
 
-    /// An upper bound of the apply rules that the node supports, as it would announce them.
-    pub(crate) fn newest_rules(&self) -> u32 {
-        // The first release reports no settings, and announces no rules.
-        self.rules.unwrap_or(if self.settings.is_some() { SESSIONS } else { 0 })
-    }
-
     /// The SQLite version that the node runs.
     pub(crate) fn sqlite_version(&self) -> SqliteVersion {
-        SqliteVersion::decode(self.newest_rules(), self.sqlite)
+        SqliteVersion::decode(self.rules, self.sqlite)
     }
 
     /// The state of the node's disk.

@@ -12,7 +12,6 @@ pub(crate) struct EntryQuery {
 
 /// How far a node has come with an entry.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-#[expect(clippy::struct_excessive_bools, reason = "independent fields of a wire format")]
 pub(crate) struct EntryReport {
     /// The highest entry that the node may have applied, shown or acknowledged, if that is known.
     #[prost(uint64, optional, tag = "1")]
@@ -30,9 +29,7 @@ pub(crate) struct EntryReport {
     /// From the leader: the Raft IDs of the members that cannot have the entry.
     #[prost(fixed64, repeated, tag = "6")]
     pub(crate) members_without: Vec<u64>,
-    /// Whether `-stay-compatible` forbids cancelling the entry, and reading past it.
-    #[prost(bool, tag = "7")]
-    pub(crate) stays_compatible: bool,
+    // Tag 7 is retired.
 }
 
 impl EntryReport {

@@ -163,7 +163,7 @@ struct SqlErrorMessage {
     message: String,
     #[prost(bool, tag = "3")]
     write: bool,
-    /// The number of a more precise kind, which releases before 0.10.0 do not know; else 0.
+    /// Overrides `kind` unless it is 0. Release 0.11.0 sends the kinds 15 and 16 here.
     #[prost(uint32, tag = "4")]
     precise_kind: u32,
 }
@@ -177,12 +177,8 @@ impl From<TimedOutcome> for OutcomeMessage {
             }
             Outcome::Rows(rows) => OutcomeBody::Rows(rows.into()),
             Outcome::Error(error) => OutcomeBody::Error(SqlErrorMessage {
-                kind: write_kind(general_kind(error.kind)),
-                precise_kind: if general_kind(error.kind) == error.kind {
-                    0
-                } else {
-                    write_kind(error.kind)
-                },
+                kind: write_kind(error.kind),
+                precise_kind: 0,
                 message: error.message,
                 write: error.origin == Origin::Write,
             }),
@@ -283,15 +279,6 @@ const KINDS: [(ErrorKind, u32); 16] = [
     (ErrorKind::StepLimit, 15),
     (ErrorKind::LockHoldLimit, 16),
 ];
-
-/// The kind under which releases before 0.10.0 know an error.
-fn general_kind(kind: ErrorKind) -> ErrorKind {
-    match kind {
-        ErrorKind::StepLimit => ErrorKind::Budget,
-        ErrorKind::LockHoldLimit => ErrorKind::Transaction,
-        _ => kind,
-    }
-}
 
 fn write_kind(kind: ErrorKind) -> u32 {
     KINDS.iter().find(|(known, _)| *known == kind).map_or(0, |(_, number)| *number)

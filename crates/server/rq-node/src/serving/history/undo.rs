@@ -12,9 +12,7 @@ use rq_history::{
     document::{UndoOutcome, UndoReport, UndoRequest},
 };
 use rq_security::Credentials;
-use rq_sqlite::{
-    EntryRequest, LocalError, Mode, RULES_8, UNDO, UndoError, Writer, versioned_extensions,
-};
+use rq_sqlite::{EntryRequest, LocalError, Mode, UndoError, Writer, versioned_extensions};
 use rq_undo::plan::{Plan, Planner, Selection, UndoEntry};
 
 use super::search::Search;
@@ -52,14 +50,6 @@ impl UndoResponse {
         [&serde_json::to_vec(&self.report).unwrap_or_default()[..], b"\n", &self.skipped_rows]
             .concat()
             .into()
-    }
-
-    /// The response while some member is older than `version`.
-    pub(crate) fn unsupported(feature: &str, version: &str) -> Self {
-        let message = format!(
-            "{feature} needs rq {version} or later on every member: finish the upgrade (rqctl status shows the versions)"
-        );
-        UndoReport::rejected(UndoOutcome::Unsupported, message).into()
     }
 
     pub(crate) fn decode(bytes: &Bytes) -> Option<Self> {
@@ -147,15 +137,12 @@ impl Undo<'_> {
         let last = self.on_writer(|writer| writer.base()).await?;
         let planner = search.scan(planner.filter.clone(), next..=last, planner).await?;
         let clock_ms = base.environment.clock.now_ms();
-        let Plan { mut report, entry, skipped_rows, has_steps } =
+        let Plan { mut report, entry, skipped_rows } =
             match self.run_trial(move |writer| writer.plan_undo(*planner, last, clock_ms)).await? {
                 Ok(Some(plan)) => plan,
                 Ok(None) => return Ok(None),
                 Err(error) => return failure(error),
             };
-        if has_steps && self.transactions.replication.consensus.rules() < RULES_8 {
-            return Ok(Some(UndoResponse::unsupported("undoing a migration", "0.7.0")));
-        }
         if let Some(entry) = entry {
             let Some(id) = self.propose(entry).await? else { return Ok(None) };
             drop(lock);
@@ -197,15 +184,8 @@ impl Undo<'_> {
 
     /// Returns `None` if another entry came first.
     async fn propose(&self, entry: UndoEntry) -> Result<Option<WriteId>, Error> {
-        let Transactions { writes, state, replication, .. } = self.transactions;
+        let Transactions { writes, state, .. } = self.transactions;
         writes.admit()?;
-        // A change of the membership after this check makes the entry miss its base.
-        if replication.consensus.rules() < (if entry.has_steps() { RULES_8 } else { UNDO }) {
-            return Err(Error::Refused(
-                Code::NotImplemented,
-                "a member runs a version without this undo".to_owned(),
-            ));
-        }
         let bytes = entry.encoded_len();
         if let Err(shortage) = state.space.admit(Claim::Entry, bytes as u64) {
             return Err(Error::disk_full(shortage.free, shortage.required()));
@@ -223,7 +203,7 @@ impl Undo<'_> {
     async fn lock(&self) -> Result<HeldLock<'_>, Error> {
         let writes = &self.transactions.writes;
         let lock = self.transactions.hold_lock(self.credentials.as_ref()).await?;
-        let rules = self.transactions.replication.consensus.rules().max(UNDO);
+        let rules = self.transactions.replication.consensus.rules();
         if !self.on_writer(move |writer| writer.can_dry_run(rules, versioned_extensions())).await? {
             let empty =
                 EntryRequest { mode: Mode::Execute, transaction: false, statements: Vec::new() };
@@ -244,8 +224,7 @@ impl Undo<'_> {
         &self,
         trial: impl FnOnce(&mut Writer) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        let Transactions { writes, replication, .. } = self.transactions;
-        let limit = writes.space.limit(replication.consensus.rules());
+        let limit = self.transactions.writes.space.limit();
         self.on_writer(move |writer| {
             writer.limit_trials(limit);
             trial(writer)

@@ -44,8 +44,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, future, stream};
-use rq_api::error::Code;
-use rq_sqlite::{AdoptError, CheckReport, OLDEST_RULES, ScriptError};
+use rq_sqlite::{AdoptError, CheckReport, ScriptError};
 use rq_sync::lock;
 use thiserror::Error;
 
@@ -245,7 +244,7 @@ impl Loads {
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
-        self.check_loads_possible()?;
+        self.state.health.check_open()?;
         let (script, limit, early) = match replacement {
             Replacement::Database(file) => {
                 let adopted = self.adopt(file).await?;
@@ -269,18 +268,6 @@ impl Loads {
             // The load's last step may be in progress: only the run knows the outcome.
             _ = self.repeat(hold, holds::RENEWAL, route) => run.await,
         }
-    }
-
-    fn check_loads_possible(&self) -> Result<(), Error> {
-        self.state.health.check_open()?;
-        if self.replication.consensus.rules() == OLDEST_RULES {
-            return Err(Error::Request(
-                Code::NotImplemented,
-                "this cluster has not finished upgrading: run the newer version on all nodes first"
-                    .to_owned(),
-            ));
-        }
-        Ok(())
     }
 
     async fn run_on_copy(

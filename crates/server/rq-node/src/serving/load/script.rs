@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use rq_sqlite::{OLDEST_RULES, ScriptError};
+use rq_sqlite::ScriptError;
 use tokio::{task::spawn_blocking, time::sleep};
 
 use super::{Loads, ReplacementError, STEP_TIMEOUT};
@@ -84,9 +84,6 @@ impl Loads {
         place: &mut Option<ScriptRun>,
     ) -> Option<ReplacementError> {
         // An error here recurs, and is reported, when the upload is complete.
-        if self.replication.consensus.rules() == OLDEST_RULES {
-            return None;
-        }
         let mark = self.step(ReplacementStep::new(0, Part::ChangeMark), route).await.ok()?;
         let early = place.insert(self.begin_run(text, mark).await.ok()?);
         while !early.run.is_finished()

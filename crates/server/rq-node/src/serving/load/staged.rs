@@ -52,7 +52,7 @@ impl Loads {
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<StagedLoad, ReplacementError> {
-        self.check_loads_possible()?;
+        self.state.health.check_open()?;
         let adopted = self.adopt(file).await?;
         let (staged, mut unfinished) = self.distribute(&adopted, route, progress).await?;
         self.state.engine.incoming_loads.record_checksum(staged.load, staged.sum);

@@ -17,8 +17,7 @@
 //!    treats it as any linearizable read. So later entries and their deciders need no rule here.
 //! 7. The read lease of a mount uses the same round.
 //! 8. Strong reads and the write lock never pass an entry. A client uses those to learn the outcome
-//!    of a write that is still running. Clients of 0.7 use a linearizable read for that, so no read
-//!    passes while a member runs with `-stay-compatible 0.7`.
+//!    of a write that is still running.
 //!
 //! `testing/scenarios/scripted/long_reads.rs` tests each rule.
 
@@ -141,9 +140,6 @@ impl Passing {
             if report.applied_index >= index && decider.raft_id != self.base.identity.raft_id {
                 return RoundResult::FinishedOn(consensus::member(&decider.peer, decider.voter));
             }
-            if report.stays_compatible {
-                return RoundResult::Unknown;
-            }
             if report.is_before(index) {
                 missing.retain(|id| *id != decider.raft_id && !report.members_without.contains(id));
                 lacks_promise |= !report.has_promised;
@@ -196,11 +192,6 @@ impl Passing {
             applied_index: progress.applied().index,
             // Read after the applied index, so that a skipped entry does not appear as applied.
             is_skipped: parking.is_skipped(index),
-            stays_compatible: self
-                .base
-                .options
-                .compatible_with
-                .is_some_and(|release| !release.knows_cancels),
             members_without,
         }
     }

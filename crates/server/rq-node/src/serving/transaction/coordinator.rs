@@ -6,8 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rq_sql::{ErrorKind, Statement, access::Access, classify::begins_with};
 use rq_sqlite::{
-    Counters, RULES_8, RecordedStep, SessionState, Snapshot, StepResult, TransactionStep,
-    Transcript,
+    Counters, RecordedStep, SessionState, Snapshot, StepResult, TransactionStep, Transcript,
 };
 use rq_sync::lock;
 use tokio::time::Instant;
@@ -138,11 +137,10 @@ impl Coordinator {
         settings: Vec<Statement>,
         caller: &Caller,
     ) -> Result<Self, Error> {
-        transactions.writes.check_session_rules()?;
+        transactions.base.options.check_own_database()?;
         let id = identity::random(transactions.stamper.environment());
         let user = caller.route.credentials.as_ref().map(|it| it.username().to_owned());
-        let is_concurrent = (begin == Begin::Concurrent || caller.begin == BeginOption::Concurrent)
-            && transactions.replication.consensus.rules() >= RULES_8;
+        let is_concurrent = begin == Begin::Concurrent || caller.begin == BeginOption::Concurrent;
         let mut transcript = Transcript::new(id, session, caller.releases_lock);
         transcript.reserves_ids = is_concurrent;
         let mut this = Self {
@@ -386,7 +384,6 @@ impl Coordinator {
                 valid_at: self.valid_at,
                 releases_lock: self.transcript.hides_rowids,
                 holds_lock: caller.holds_lock,
-                accepts_stamp: true,
                 concurrent: self.is_concurrent.then_some(ConcurrentCall {
                     needs_confirmation,
                     tag: None,

@@ -97,7 +97,7 @@ impl Transactions {
         // In this order, no member overtakes the first IDs of another.
         commits.sort_by_key(|(_, commit)| commit.draw_order);
         let rules = self.replication.consensus.rules();
-        let disk = self.writes.space.allowance(rules, false);
+        let disk = self.writes.space.allowance(false);
         let settings = self.stamper.settings(&disk);
         let validate = move |writer: &mut Writer| {
             writer.limit_trials(disk.space);

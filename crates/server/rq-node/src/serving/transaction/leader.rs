@@ -85,7 +85,7 @@ impl Transactions {
             Action::Lock | Action::Describe(_) | Action::Commit => SpaceUse::Neutral,
         })?;
         self.writes.kind.check_accepts_sql()?;
-        self.writes.check_session_rules()?;
+        self.base.options.check_own_database()?;
         let id = call.id;
         self.renew_reservations(&call);
         self.queues.renew(id);
@@ -453,7 +453,7 @@ pub(super) fn advance(
         let revalidates = call.valid_at.is_some_and(|index| index != writer.base());
         metrics.transactions.revalidations.add(revalidates.into());
         // The commit of a concurrent transaction is validated again, with the current free space.
-        let disk = context.space.allowance(*rules, call.concurrent.is_some());
+        let disk = context.space.allowance(call.concurrent.is_some());
         let settings = stamper.settings(&disk);
         writer.limit_trials(disk.space);
         let start = Instant::now();
@@ -466,11 +466,9 @@ pub(super) fn advance(
     let result = match call.action {
         Action::Run(mut step) => {
             // The caller's clock was read before the wait for the lock.
-            if call.accepts_stamp {
-                step = stamper.step(step.statement);
-                step.clock_ms = step.clock_ms.max(writer.last_clock_ms());
-                stamp = Some(Stamp { clock_ms: step.clock_ms, seed: step.seed });
-            }
+            step = stamper.step(step.statement);
+            step.clock_ms = step.clock_ms.max(writer.last_clock_ms());
+            stamp = Some(Stamp { clock_ms: step.clock_ms, seed: step.seed });
             let result = writer.dry_run_step(step, cancel)?;
             if !result.ids.is_empty()
                 && !writer.id_reservations().reserve_if(call.id, &result.ids, || !lock.is_shared())

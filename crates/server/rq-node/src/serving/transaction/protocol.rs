@@ -37,8 +37,6 @@ pub(crate) struct LeaderCall {
     pub(crate) releases_lock: bool,
     /// See [`Caller::holds_lock`](crate::Caller::holds_lock).
     pub(crate) holds_lock: bool,
-    /// Whether the caller adopts the leader's [`Stamp`]. Version 0.2.0 keeps its own.
-    pub(crate) accepts_stamp: bool,
     /// Present if the call runs without the write lock. Such a call always has its transcript.
     pub(crate) concurrent: Option<ConcurrentCall>,
     pub(crate) action: Action,
@@ -53,7 +51,7 @@ pub(crate) struct ConcurrentCall {
     /// The identity of this attempt to commit.
     #[prost(message, optional, tag = "2")]
     pub(crate) tag: Option<Tag>,
-    /// What the transaction waits for before this call. Version 0.7.0 ignores this field.
+    /// What the transaction waits for before this call.
     #[prost(message, optional, tag = "3")]
     pub(crate) wait: Option<Wait>,
 }
@@ -140,6 +138,7 @@ struct CallMessage {
     action: Option<ActionMessage>,
     #[prost(bool, tag = "100")]
     holds_lock: bool,
+    /// Always set. Release 0.11.0 sends its [`Stamp`] only then.
     #[prost(bool, tag = "50")]
     accepts_stamp: bool,
     #[prost(message, optional, tag = "51")]
@@ -242,16 +241,7 @@ impl LeaderCall {
             Action::Describe(sql) => ActionMessage::Describe(sql.clone()),
             Action::Commit => ActionMessage::Commit(()),
         });
-        let Self {
-            id,
-            fingerprint,
-            valid_at,
-            releases_lock,
-            holds_lock,
-            accepts_stamp,
-            concurrent,
-            ..
-        } = *self;
+        let Self { id, fingerprint, valid_at, releases_lock, holds_lock, concurrent, .. } = *self;
         let node = self.node.clone();
         let message = CallMessage {
             id,
@@ -261,7 +251,7 @@ impl LeaderCall {
             valid_at,
             releases_lock,
             holds_lock,
-            accepts_stamp,
+            accepts_stamp: true,
             concurrent,
             action,
         };
@@ -281,7 +271,7 @@ impl LeaderCall {
             valid_at,
             releases_lock,
             holds_lock,
-            accepts_stamp,
+            accepts_stamp: _,
             concurrent,
             action,
         } = CallMessage::decode(bytes).map_err(|error| error.to_string())?;
@@ -309,7 +299,6 @@ impl LeaderCall {
             valid_at,
             releases_lock,
             holds_lock,
-            accepts_stamp,
             concurrent,
             action,
         })

@@ -127,7 +127,6 @@ mod tests {
             valid_at: None,
             releases_lock: false,
             holds_lock: false,
-            accepts_stamp: true,
             concurrent: None,
             action: Action::Commit,
         };

@@ -184,7 +184,7 @@ impl Transactions {
             let address = identity.address(member.raft_id, &member.peer.raft_addr);
             let request = RpcRequest::LosingStatements(StatementHashes { hashes: hashes.clone() });
             let replication = Arc::clone(&self.replication);
-            // The next conflict repeats a failed announcement. Members before 0.9.0 reject it.
+            // The next conflict repeats a failed announcement.
             tokio::spawn(async move {
                 drop(replication.client.call(&address, request, None, ANNOUNCEMENT_TIMEOUT).await);
             });

@@ -625,7 +625,7 @@ impl BatchLoop {
         if work.runs_sql() && !may_lead {
             return Waiter::refuse_all(waiters, &Error::LeaderNotFound);
         }
-        let payload = match self.space.allowance_for(&work, bytes, rules) {
+        let payload = match self.space.allowance_for(&work, bytes) {
             Ok(disk) => self.stamper.stamp(work, logged, origins, rules, disk),
             Err(error) => return Waiter::refuse_all(waiters, &error),
         };

@@ -9,7 +9,7 @@ use super::Writes;
 use crate::replication::rpc::client::CONTACT_TIMEOUT;
 
 impl Writes {
-    /// The node IDs of the reachable members that report damage. Releases before 0.10.0 do not tell.
+    /// The node IDs of the reachable members that report damage.
     pub(crate) async fn damaged_members(&self) -> Vec<String> {
         let Self { base, state, replication, .. } = self;
         let requests = replication.consensus.members().into_iter().map(|member| async move {

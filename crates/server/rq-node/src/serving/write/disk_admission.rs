@@ -1,7 +1,7 @@
 //! Decides which writes the disks of the cluster can take.
 //!
-//! From rules 10 on, each entry that runs SQL carries the capacity of the fullest node among the
-//! leader and the best majority of the voters. The engine derives the entry's budget from that. A
+//! Each entry that runs SQL carries the capacity of the fullest node among the leader
+//! and the best majority of the voters. The engine derives the entry's budget from that. A
 //! fuller follower falls behind, and stops nothing.
 //!
 //! If one of those nodes is below its `-limit-free-space`, the cluster is *below the limit*. It
@@ -19,7 +19,7 @@ use rq_sql::{
     access::{Access, access, frees_space},
     split::statements,
 };
-use rq_sqlite::{DatabaseSize, EntryTransaction, RULES_10, SpaceLimit, Transcript};
+use rq_sqlite::{DatabaseSize, EntryTransaction, SpaceLimit, Transcript};
 
 use crate::{
     Error, Impairment,
@@ -99,9 +99,9 @@ impl ClusterSpace {
         Some(DiskReport { capacity: gauge.capacity()?, free_bytes_min: gauge.last().limit })
     }
 
-    /// The limit for an entry under these rules, as of the last measurement of the disks.
-    pub(crate) fn limit(&self, rules: u32) -> Option<SpaceLimit> {
-        if rules < RULES_10 || self.state.space.stores_directories() {
+    /// The limit for an entry, as of the last measurement of the disks.
+    pub(crate) fn limit(&self) -> Option<SpaceLimit> {
+        if self.state.space.stores_directories() {
             return None;
         }
         let own = self.own_report().map_or(u64::MAX, |report| report.capacity);
@@ -113,25 +113,20 @@ impl ClusterSpace {
 
     /// What a dry run may use of the disk. Fast writers could use up the free space between two
     /// periodic checks, so this node is measured again unless `may_be_stale` is set.
-    pub(crate) fn allowance(&self, rules: u32, may_be_stale: bool) -> DiskAllowance {
+    pub(crate) fn allowance(&self, may_be_stale: bool) -> DiskAllowance {
         let gauge = &self.state.space.gauge;
         let disk = if may_be_stale { gauge.last() } else { gauge.now() };
         // At least half of this sum is free already, and an entry without a budget takes no more.
         let usable = disk.free.saturating_add(disk.history.min(disk.free));
-        DiskAllowance { free_bytes: gauge.free_bytes().and(Some(usable)), space: self.limit(rules) }
+        DiskAllowance { free_bytes: gauge.free_bytes().and(Some(usable)), space: self.limit() }
     }
 
     /// What the entry of this work may use of the disk. The entry takes about `bytes` in the log.
     ///
     /// # Errors
     /// The logs of a majority could not even store the entry.
-    pub(super) fn allowance_for(
-        &self,
-        work: &Work,
-        bytes: u64,
-        rules: u32,
-    ) -> Result<DiskAllowance, Error> {
-        let mut allowance = self.allowance(rules, false);
+    pub(super) fn allowance_for(&self, work: &Work, bytes: u64) -> Result<DiskAllowance, Error> {
+        let mut allowance = self.allowance(false);
         allowance.space.take_if(|_| !work.runs_sql());
         if let Some(limit) = &mut allowance.space {
             let exceeded = limit.exceeded(self.state.health.gauge.database_bytes());
@@ -149,7 +144,7 @@ impl ClusterSpace {
     /// # Errors
     /// The message for the client.
     pub(crate) fn check_pages(&self, bytes: u64) -> Result<(), String> {
-        let Some(limit) = self.limit(self.replication.consensus.rules()) else { return Ok(()) };
+        let Some(limit) = self.limit() else { return Ok(()) };
         // The pages go into the log as well.
         let limit = SpaceLimit { capacity: limit.capacity.saturating_sub(bytes), ..limit };
         let exceeded = limit.exceeded(self.state.health.gauge.database_bytes());
@@ -168,10 +163,6 @@ impl ClusterSpace {
             self.shortage_for_growth()
         };
         let Some(shortage) = shortage else { return Ok(()) };
-        if self.replication.consensus.rules() < RULES_10 {
-            // Without a budget, a deletion could fill the disks.
-            return if disk.is_below_limit() { Err(self.state.health.disk_full()) } else { Ok(()) };
-        }
         if classify() == SpaceUse::Grows {
             return Err(shortage.into_error(
                 "DELETE, DROP and rqctl shrink still work; see rqctl runbook full-disk",
@@ -211,10 +202,7 @@ impl ClusterSpace {
     pub(crate) fn impairment(&self) -> Option<Impairment> {
         let consensus = &self.replication.consensus;
         let Shortage { node, free, floor } = self.shortage_for_growth()?;
-        if self.state.space.gauge.last().is_below_limit()
-            || !consensus.leads()
-            || consensus.rules() < RULES_10
-        {
+        if self.state.space.gauge.last().is_below_limit() || !consensus.leads() {
             return None;
         }
         Some(match node {

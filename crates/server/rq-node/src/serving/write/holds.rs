@@ -22,7 +22,7 @@ const OWNER_CHARACTERS_MAX: usize = 256;
 /// A hold that blocks the cluster's writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteHold {
-    /// The client that has placed the hold; `None` if a node of an earlier release has forwarded the request.
+    /// The client that has placed the hold, if it is known.
     pub owner: Option<String>,
     /// How long the hold has lasted on this leader.
     pub age: Duration,

@@ -32,7 +32,7 @@ use rq_sql::{
     Outcome, Statement,
     classify::{Kind, Target, kind},
 };
-use rq_sqlite::{EntryRequest, Maintenance, Mode, SESSIONS, TimedOutcome};
+use rq_sqlite::{EntryRequest, Maintenance, Mode, TimedOutcome};
 
 use self::parts::RequestPart;
 use crate::{
@@ -105,7 +105,7 @@ impl Writes {
         self.admit_as(|| SpaceUse::of_request(&request.statements))?;
         self.kind.admit(&request.statements)?;
         if session.is_some() {
-            self.check_session_rules()?;
+            self.base.options.check_own_database()?;
         }
         self.hosting.before_write().await;
         let shapes = self.shapes.of(&request.statements);
@@ -188,23 +188,6 @@ impl Writes {
             return Err(Error::NotReady);
         }
         Ok(())
-    }
-
-    /// Checks that all members can apply the entries of sessions.
-    pub(crate) fn check_session_rules(&self) -> Result<(), Error> {
-        self.base.options.check_own_database()?;
-        if self.replication.consensus.rules() >= SESSIONS {
-            return Ok(());
-        }
-        if self.replication.consensus.leader().is_none() {
-            return Err(Error::LeaderNotFound);
-        }
-        Err(Error::Refused(
-            Code::NotImplemented,
-            "interactive transactions, and writes by libSQL clients, need rq 0.2.0 or later on every member of the \
-             cluster: finish the upgrade (rqctl status shows the versions)"
-                .to_owned(),
-        ))
     }
 
     /// Adds the results of statements that ran on the writer to the statistics.

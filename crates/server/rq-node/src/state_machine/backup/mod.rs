@@ -94,8 +94,8 @@ pub enum CopyError {
     },
     /// The database still contains internal state.
     #[error(
-        "this cluster still keeps its data as an older version does: start the newer program on all nodes, \
-         and backups are possible"
+        "the database still has the layout of release 0.1, which the leader converts shortly after \
+         the upgrade: try again once rqctl status is healthy"
     )]
     OldRules,
     /// The database cannot be read, or the backup cannot be written.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rq_sqlite::{Applied, ApplyError, Entry, NEWEST_RULES, Operation, SESSIONS, Writer};
+use rq_sqlite::{Applied, ApplyError, Entry, Operation, Writer};
 
 use crate::{Environment, base::sqlite_version::SqliteVersion};
 
@@ -12,8 +12,6 @@ const FUNCTION: &str = "simulated_version()";
 /// The program that a machine runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Release {
-    /// Knows only apply rules 4, whose entries do not name their SQLite.
-    Legacy,
     #[default]
     Current,
     /// Has the next version of SQLite.
@@ -22,9 +20,8 @@ pub(crate) enum Release {
 
 impl Release {
     pub(crate) fn environment(self, current: Environment) -> Environment {
-        let rules = if self == Self::Legacy { SESSIONS } else { NEWEST_RULES };
         let sqlite_number = current.sqlite_number + if self == Self::Next { 1000 } else { 0 };
-        Environment { rules, sqlite_number, ..current }
+        Environment { sqlite_number, ..current }
     }
 }
 

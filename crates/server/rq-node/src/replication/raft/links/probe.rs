@@ -12,8 +12,7 @@
 //!
 //! Probes must not congest a slow link, so they become rarer and smaller there ([`Pace`]).
 //!
-//! The times are counted in ticks, so that a process that was paused blames no link. Releases
-//! before 0.11.0 send no bytes while they receive an entry, so links to them are never broken.
+//! The times are counted in ticks, so that a process that was paused blames no link.
 
 use std::{sync::Arc, time::Duration};
 
@@ -129,18 +128,11 @@ impl LinkWatch {
             sleep(PROBE_INTERVAL * u32::try_from(position).unwrap_or(u32::MAX)).await;
         }
 
-        let mut is_older_release = false;
         loop {
             let began = Instant::now();
             match self.check().await {
-                Ok(response) => {
-                    self.pace.record(began.elapsed());
-                    is_older_release = response.is_empty();
-                }
-                Err(_) if is_older_release => {}
-                Err((failure, probe_bytes)) => {
-                    is_older_release = self.while_broken(failure, probe_bytes).await.is_empty();
-                }
+                Ok(()) => self.pace.record(began.elapsed()),
+                Err((failure, probe_bytes)) => self.while_broken(failure, probe_bytes).await,
             }
             sleep(self.pace.interval()).await;
         }
@@ -150,11 +142,11 @@ impl LinkWatch {
         lock(&self.links.probed).insert((self.target.raft_id, self.target.traffic), failure);
     }
 
-    /// Probes a good link, and returns the response (steps 1 to 3).
+    /// Probes a good link (steps 1 to 3).
     ///
     /// # Errors
     /// The link is broken for probes of the given size.
-    async fn check(&self) -> Result<Bytes, (Failure, usize)> {
+    async fn check(&self) -> Result<(), (Failure, usize)> {
         let Self { links, target, .. } = self;
         let address = links.address(target);
         let bytes_received = || links.network.bytes_received(&address, lane(target.traffic));
@@ -170,9 +162,9 @@ impl LinkWatch {
             loop {
                 tokio::select! {
                     biased;
-                    Ok(response) = &mut probe => return Ok(response),
+                    Ok(_) = &mut probe => return Ok(()),
                     Some(result) = retries.next() => match result {
-                        Ok(response) => return Ok(response),
+                        Ok(_) => return Ok(()),
                         Err(error) => failure = Some(Failure::from(error)),
                     },
                     () = &mut tick => break,
@@ -210,8 +202,8 @@ impl LinkWatch {
         }
     }
 
-    /// Reports a link as broken until a probe succeeds, and returns its response (step 4).
-    async fn while_broken(&self, mut failure: Failure, probe_bytes: usize) -> Bytes {
+    /// Reports a link as broken until a probe succeeds (step 4).
+    async fn while_broken(&self, mut failure: Failure, probe_bytes: usize) {
         let Self { links, target, .. } = self;
         let Target { name, traffic, .. } = target;
         tracing::warn!(
@@ -222,7 +214,7 @@ impl LinkWatch {
         );
         links.changed.notify_one();
 
-        let response = loop {
+        loop {
             self.set_failure(Some(failure.clone()));
             let result = if failure.cause == Cause::NoResponse {
                 // On the lane, the probe would block the connection for the small entries that pass.
@@ -231,17 +223,16 @@ impl LinkWatch {
                 self.reconnect().await
             };
             match result {
-                Ok(response) => break response,
+                Ok(_) => break,
                 Err(error) => failure = error.into(),
             }
             let is_congesting = failure.cause == Cause::NoResponse && self.pace.is_slow();
             sleep(if is_congesting { self.pace.interval() } else { RETRY_PAUSE }).await;
-        };
+        }
 
         tracing::info!(component = "mux", "the link for {traffic} to node {name} works again");
         self.set_failure(None);
         links.changed.notify_one();
-        response
     }
 
     /// Probes a link on which no connection could be opened. The lane needs a connection anyway, so

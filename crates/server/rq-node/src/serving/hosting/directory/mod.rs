@@ -36,7 +36,7 @@ use rq_mount_protocol::{
     },
 };
 use rq_sql::{SqlError, Statement};
-use rq_sqlite::{EntryRequest, Mode, RULES_6};
+use rq_sqlite::{EntryRequest, Mode};
 use rq_sync::lock;
 
 pub use self::catalog::DirectoryStatus;
@@ -143,11 +143,6 @@ impl Directories {
         let Leader::Remote(leader) = router.find_leader(&mut attempt).await? else {
             return self.serve(name, call).await;
         };
-        if self.mounts.replication.consensus.rules() < RULES_6 {
-            // An older leader does not know the request, and this node may only be lagging.
-            self.mounts.reads.sync(CATCH_UP_TIMEOUT).await?;
-            self.check_rules()?;
-        }
         let request = RpcRequest::Directory(ForwardedCall {
             name: name.to_owned(),
             is_urgent: matches!(call.operation, Some(Operation::Lease(_))),
@@ -164,16 +159,6 @@ impl Directories {
         Err(unexpected(&leader.raft_addr, &response).into())
     }
 
-    fn check_rules(&self) -> CallResult<()> {
-        if self.mounts.replication.consensus.rules() >= RULES_6 {
-            return Ok(());
-        }
-        Err(CallError::rejected(
-            "rqctl app needs rq 0.4.0 or later on every member of the cluster: finish the upgrade (rqctl status shows \
-             the versions)",
-        ))
-    }
-
     /// Runs a validated call on this node, which must be the leader. Dropping the future is safe at any point.
     pub(crate) async fn serve(&self, name: &str, call: DirectoryCall) -> CallResult {
         let Mounts { base, state, replication, writes, .. } = &*self.mounts;
@@ -185,7 +170,6 @@ impl Directories {
         }
         let term = replication.consensus.term();
         state.progress.wait_term(term, CATCH_UP_TIMEOUT).await?;
-        self.check_rules()?;
         if lock(&self.catalog).term != term {
             Box::pin(self.reload()).await?;
             if lock(&self.catalog).available() == 0 {

@@ -19,7 +19,7 @@ pub(crate) mod renewal;
 use std::{sync::Arc, time::Duration};
 
 use rq_mount_protocol::{Action, MountCall, MountReply, Origin, Outcome, Position, RejectionKind};
-use rq_sqlite::{EntryId, PageHistory, RULES_5};
+use rq_sqlite::{EntryId, PageHistory};
 
 use crate::{
     Error,
@@ -93,14 +93,7 @@ impl Mounts {
         if health.is_outvoted() || health.falls_behind(self.replication.consensus.leads()) {
             return Err(Error::NotReady);
         }
-        if self.replication.consensus.rules() >= RULES_5 {
-            return Ok(None);
-        }
-        self.replication.consensus.leader().ok_or(Error::LeaderNotFound)?;
-        Ok(Some(rejected(
-            "a mount needs rq 0.3.0 or later on every member of the cluster: finish the upgrade (rqctl status shows \
-             the versions)",
-        )))
+        Ok(None)
     }
 
     /// Runs a call on this node, which must be the leader. Dropping the future is safe at any point.

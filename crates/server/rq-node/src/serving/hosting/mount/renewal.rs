@@ -10,7 +10,7 @@ use rq_mount_protocol::{
     RENEWAL_INTERVAL, Renewal,
     directory::{LeaseAction, LeaseCall},
 };
-use rq_sqlite::{EntryId, RULES_6};
+use rq_sqlite::EntryId;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Mounts, entry_id, position_of, rejected, unknown_request};
@@ -63,11 +63,6 @@ impl Mounts {
 
     pub(super) async fn control(&self, name: &str, control: i32) -> Result<Outcome, Error> {
         let Ok(control) = Control::try_from(control) else { return Ok(unknown_request()) };
-        if control == Control::Stop && self.replication.consensus.rules() < RULES_6 {
-            return Ok(rejected(
-                "an older leader would start the application again; finish the upgrade first",
-            ));
-        }
         let now_ms = self.leases.now_ms();
         let result = self.leases.edit(|table| table.control(name, control, now_ms)).await?;
         Ok(result.map_or_else(rejected, Outcome::Done))
@@ -193,12 +188,10 @@ pub(crate) async fn maintain_registry(mounts: Weak<Mounts>) {
     while let Some(mounts) = mounts.upgrade().filter(|it| !it.state.health.is_stopping()) {
         let term = mounts.replication.consensus.term();
         let leads = mounts.replication.consensus.leads();
-        // A leader of 0.3.0 would drop the lineage.
-        let keeps_lineage = mounts.replication.consensus.rules() >= RULES_6;
         mounts.leases.refresh_history();
         let (proposal, is_used) = mounts.leases.update(|table| {
             let may_propose = leads && table.term == term;
-            if may_propose && keeps_lineage {
+            if may_propose {
                 table.record_term(mounts.state.progress.applied(), mounts.leases.now_ms());
             }
             (

@@ -299,33 +299,6 @@ async fn a_group_commits_once_whenever_its_leader_is_cut_off() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_transaction_takes_the_lock_until_all_members_know_groups() {
-    for (rules, locks) in [(7, true), (8, false)] {
-        let mut cluster = Cluster::new();
-        for (name, formation, rules) in [("a", Formation::Alone, rules), ("b", join(&["a"]), 8)] {
-            let network = cluster.board.line(&address(name));
-            let seed = cluster.members.len() as u64;
-            cluster
-                .start_on(name, &formation, Environment { network, rules, ..simulated(seed) })
-                .await;
-            wait_ready(&cluster.members.last().unwrap().node).await;
-        }
-        let leader = &cluster.members[0].node;
-        done(leader, &["CREATE TABLE t (n INTEGER PRIMARY KEY)"]).await;
-        let mut client = Client::new(&cluster.members[1].node);
-        for sql in ["BEGIN CONCURRENT", "BEGIN IMMEDIATE", "BEGIN"] {
-            for statement in [sql, INSERT] {
-                client.run(&[statement]).await;
-                assert_eq!(leader.inner().serving.transactions.lock.is_held(), locks, "{sql}");
-            }
-            client.run(&["COMMIT"]).await;
-            client.1.begin = BeginOption::Concurrent;
-        }
-        cluster.close().await;
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn upserts_of_a_new_counter_conflict_only_if_they_have_shown_an_id() {
     let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
     for (id, codes, sum) in [("id", [0, 0], 2), ("id INTEGER PRIMARY KEY", [0, BUSY_SNAPSHOT], 1)] {

@@ -222,33 +222,6 @@ async fn an_error_names_the_address_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn writes_are_tagged_only_while_all_members_know_tags() {
-    let mut cluster = Cluster::new();
-    // The old node founds the cluster, because it could not join one of newer nodes.
-    let old = Environment { rules: rq_sqlite::SESSIONS - 1, ..cluster.environment("a") };
-    cluster.start_on("a", &Formation::Alone, old).await;
-    cluster.start("b", &join(&["a"])).await;
-    let replica = cluster.environment("c");
-    cluster.start_with("c", &join(&["a"]), replica, |options| options.replica = true).await;
-    let (voter, replica) = (&cluster.members[1].node, &cluster.members[2].node);
-    wait_ready(voter).await;
-    wait_ready(replica).await;
-    let tags = async |node: &Node| {
-        let index = node.execute(write(&["SELECT 1"]), &route()).await.unwrap().index;
-        node.wait_applied(index, TEST_TIMEOUT).await.unwrap();
-        let records = node.inner().replication.log.read(index..index + 1).unwrap();
-        crate::replication::raft::log::command_in(&records[0]).unwrap().tags().len()
-    };
-    assert_eq!((tags(voter).await, tags(replica).await), (0, 0));
-    voter.step_down(Some("b"), &route()).await.unwrap();
-    disks::until("it leads", || voter.is_leader()).await;
-    voter.remove("a", &route()).await.unwrap();
-    replica.sync(TEST_TIMEOUT).await.unwrap();
-    assert_eq!((tags(voter).await, tags(replica).await), (1, 1));
-    cluster.close().await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_member_reports_its_status_under_its_own_id_and_within_its_cluster() {
     let cluster = Cluster::of_three().await;
     let (caller, target) = (&cluster.members[0], &cluster.members[1]);

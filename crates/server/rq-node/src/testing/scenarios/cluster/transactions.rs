@@ -379,24 +379,6 @@ async fn a_dry_run_that_spills_to_the_wal_leaves_no_trace_in_the_pages() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sessions_write_only_when_all_members_know_their_rules() {
-    let mut cluster = Cluster::new();
-    for (name, formation, rules) in [("a", Formation::Alone, 3), ("b", join(&["a"]), 4)] {
-        let network = cluster.board.line(&address(name));
-        let environment = crate::Environment { network, rules, ..simulated(rules.into()) };
-        cluster.start_on(name, &formation, environment).await;
-        wait_ready(&cluster.members.last().unwrap().node).await;
-    }
-    let mut client = Client::new(&cluster.members[1].node);
-    for sql in ["BEGIN", "CREATE TABLE t (n)"] {
-        let refused = client.try_run(sql).await;
-        assert!(matches!(refused, Err(SessionError::Node(Error::Refused(..)))), "{refused:?}");
-    }
-    assert_eq!(client.value("SELECT 1").await, Value::Integer(1));
-    cluster.close().await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn what_a_session_cannot_do_is_rejected() {
     let (cluster, [_, follower, _]) = three_nodes(|_| {}).await;
     let mut client = Client::new(&follower);

@@ -112,44 +112,6 @@ fn a_cancel_that_cannot_succeed_interrupts_nobody() {
 }
 
 #[test]
-fn reads_pass_a_long_write_unless_the_members_stay_compatible_with_0_7() {
-    fn stay_compatible<const MINOR: u8>(options: &mut crate::Options) {
-        options.snapshots.entries = 1_000_000;
-        options.compatible_with = format!("0.{MINOR}").parse().ok();
-    }
-    let cases: [(_, fn(&mut crate::Options), _); 2] =
-        [("0.7", stay_compatible::<7>, None), ("0.8", stay_compatible::<8>, Some(false))];
-    for (release, adjust, expected) in cases {
-        of_three_with(adjust, &async |story| {
-            seconds(1).await;
-            let (_, write) = story.begin_long_write(0).await;
-            for position in 0..3 {
-                let seen = story.sees_long_write(position, Level::Linearizable).await;
-                assert_eq!(seen, expected, "{release}, node {position}");
-            }
-            story.finish_long_write(0..3).await;
-            assert_eq!(write.await.unwrap(), Ok(()));
-        });
-    }
-}
-
-#[test]
-fn no_write_is_cancelled_while_the_members_stay_compatible() {
-    let adjust = |options: &mut crate::Options| {
-        options.snapshots.entries = 1_000_000;
-        options.compatible_with = "0.7".parse().ok();
-    };
-    of_three_with(adjust, &async |story| {
-        seconds(1).await;
-        let (index, write) = story.begin_long_write(0).await;
-        let refusal = story.cancel(1, index).await.unwrap_err().to_string();
-        assert!(refusal.contains("runs with -stay-compatible"), "{refusal}");
-        story.finish_long_write(0..3).await;
-        assert_eq!(write.await.unwrap(), Ok(()));
-    });
-}
-
-#[test]
 fn vacuum_and_split_requests_are_refused() {
     in_cluster(1, &async |story| {
         for (sql, reason) in [("VACUUM", "VACUUM cannot"), ("DELETE FROM marks; VACUUM", "split")] {

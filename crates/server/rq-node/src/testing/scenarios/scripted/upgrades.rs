@@ -17,7 +17,6 @@ use crate::{
 };
 
 const INSERT: &str = "INSERT INTO versions VALUES (simulated_version())";
-const LEGACY: &str = "3.54.1";
 const OLD: &str = "3.55.0";
 const NEW: &str = "3.56.0";
 
@@ -96,29 +95,6 @@ impl Story {
 }
 
 #[test]
-fn upgraded_followers_copy_the_effects_of_an_old_leader() {
-    check(3, Release::Legacy, &[LEGACY, LEGACY, LEGACY, OLD], &async |story| {
-        for position in [1, 2] {
-            story.roll_out(position, Release::Current).await;
-            story.ask(position, INSERT).await.unwrap();
-            assert!(story.keys(position, Level::Linearizable).await);
-        }
-        // Rule 5: the majority elects a leader, which proposes nothing and later returns the leadership.
-        story.stop(0, true).await;
-        seconds(5).await;
-        let leader = story.leader().unwrap();
-        assert!(story.ask(leader, INSERT).await.is_err());
-        assert!(story.waits_for(leader).ends_with("start, upgrade or remove node a"));
-        story.roll_out(0, Release::Legacy).await;
-        story.ask(1, INSERT).await.unwrap();
-        assert_eq!(story.leader(), Some(0));
-        story.roll_out(0, Release::Current).await;
-        story.ask(1, INSERT).await.unwrap();
-        assert_eq!(story.history.last_resorts(), 0);
-    });
-}
-
-#[test]
 fn an_upgraded_follower_that_is_elected_keeps_the_effect_of_the_former_leader() {
     check(3, Release::Current, &[OLD, NEW], &async |story| {
         story.acknowledge_alone(Fate::Kill).await;
@@ -157,10 +133,10 @@ fn an_entry_whose_effect_no_member_has_runs_on_the_new_sqlite() {
         story.acknowledge_alone(Fate::PowerCut).await;
         story.install(0, Release::Next).await;
     });
-    check(1, Release::Legacy, &[OLD], &async |story| {
+    check(1, Release::Current, &[NEW], &async |story| {
         story.ask(0, INSERT).await.unwrap();
         story.crash(0, Fate::PowerCut).await;
-        story.roll_out(0, Release::Current).await;
+        story.roll_out(0, Release::Next).await;
     });
 }
 
@@ -184,7 +160,7 @@ fn a_rollout_never_waits_for_the_stopped_node() {
         story.roll_out(2, Release::Next).await;
         story.ask(2, INSERT).await.unwrap();
         story.roll_out(1, Release::Next).await;
-        assert!(matches!(story.leader(), Some(1 | 2)), "rules 4 and 6");
+        assert!(matches!(story.leader(), Some(1 | 2)), "rules 4 and 5");
         story.stop(0, true).await;
         story.ask(1, INSERT).await.unwrap();
         story.roll_out(0, Release::Next).await;
