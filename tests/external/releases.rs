@@ -18,8 +18,6 @@ use crate::clients::tool;
 
 /// A release whose data is stored.
 pub(crate) struct Release {
-    /// The number of the format.
-    pub(crate) format: u32,
     /// The name of the directories that hold its data and its programs.
     pub(crate) directory: &'static str,
     commit: &'static str,
@@ -30,7 +28,6 @@ pub(crate) struct Release {
 }
 
 pub(crate) const FORMAT_1: Release = Release {
-    format: 1,
     directory: "format-1",
     commit: "ec797c1b42d2f271bb2640debfccb8e2939a71c7",
     port: 4801,
@@ -38,7 +35,6 @@ pub(crate) const FORMAT_1: Release = Release {
 };
 
 pub(crate) const FORMAT_2: Release = Release {
-    format: 2,
     directory: "format-2",
     commit: "4d629982a75ad3f815405117e92b4df4ec0fa4c5",
     port: 4901,
@@ -46,7 +42,6 @@ pub(crate) const FORMAT_2: Release = Release {
 };
 
 pub(crate) const FORMAT_3: Release = Release {
-    format: 3,
     directory: "format-3",
     commit: "9fa88ae036713aa64d8c0c58dab76dd57fbf85f4",
     port: 4901,
@@ -54,7 +49,6 @@ pub(crate) const FORMAT_3: Release = Release {
 };
 
 pub(crate) const FORMAT_4: Release = Release {
-    format: 4,
     directory: "format-4",
     commit: "b4f7222978ce194e9140a04ea8b0dd6acea3929f",
     port: 4901,
@@ -62,7 +56,6 @@ pub(crate) const FORMAT_4: Release = Release {
 };
 
 pub(crate) const FORMAT_5: Release = Release {
-    format: 5,
     directory: "format-5",
     commit: "5ab883fc909e2adfaa0f970198e2c608694dd37f",
     port: 4901,
@@ -70,7 +63,6 @@ pub(crate) const FORMAT_5: Release = Release {
 };
 
 pub(crate) const FORMAT_6: Release = Release {
-    format: 6,
     directory: "format-6",
     commit: "048b47fd00091e24131e36b5007fc1566cbff5b2",
     port: 4901,
@@ -78,7 +70,6 @@ pub(crate) const FORMAT_6: Release = Release {
 };
 
 pub(crate) const FORMAT_7: Release = Release {
-    format: 7,
     directory: "format-7",
     commit: "0b8a6d5b42dc849280d7743f16e6da50cda425b3",
     port: 4901,
@@ -86,7 +77,6 @@ pub(crate) const FORMAT_7: Release = Release {
 };
 
 pub(crate) const FORMAT_8: Release = Release {
-    format: 8,
     directory: "format-8",
     commit: "b7e6b9371dbb746fcc93e04648013aa7ac68d845",
     port: 4901,
@@ -94,7 +84,6 @@ pub(crate) const FORMAT_8: Release = Release {
 };
 
 pub(crate) const FORMAT_9: Release = Release {
-    format: 9,
     directory: "format-9",
     commit: "bdbbae12c21986773d7c2a8a87e434554743094c",
     port: 4901,
@@ -102,7 +91,6 @@ pub(crate) const FORMAT_9: Release = Release {
 };
 
 pub(crate) const FORMAT_10: Release = Release {
-    format: 10,
     directory: "format-10",
     commit: "92b43c0d13b99d55025f7ae071376084d0641bd1",
     port: 4901,
