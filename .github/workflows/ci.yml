@@ -23,7 +23,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The tests of upgrades and of compatibility need the commits of earlier releases.
+          # The tests of upgrades and of compatibility need the commit of the previous release.
           fetch-depth: 0
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3
@@ -38,7 +38,7 @@ jobs:
         run: |
           rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt --target aarch64-apple-darwin
           rustup default 1.95
-      - name: Cache the binaries of earlier releases
+      - name: Cache the binaries of the previous release
         uses: actions/cache@v5
         with:
           path: target/tmp/releases

@@ -1,4 +1,5 @@
-//! Everything that the last release offered still exists, and nothing optional has become required.
+//! Everything that the last release offered still exists, and nothing optional has become required,
+//! except for [`INTENDED_BREAKS`].
 //!
 //! Each part of the interface is read from the same files at the release's commit and in the working
 //! tree. Only the JSON of `rqctl` needs the programs of the release. `.ci/semver` checks the API of
@@ -16,8 +17,16 @@ mod json;
 mod metrics;
 mod openapi;
 
-/// The commit of the last release, 0.10.0. `.ci/semver` reads this line too.
-const LAST_RELEASE: &str = "63531d05aeebcafddfe9286b96aef0e072b692bb";
+/// The commit of the last release, 0.11.0. `.ci/semver` reads this line too.
+const LAST_RELEASE: &str = "21b20c87bc74c4194c521fa46f9b237023b8f096";
+
+/// The changes that break users of the last release on purpose, as these tests report them. Each
+/// has an upgrade step in the changelog.
+const INTENDED_BREAKS: &[&str] = &[
+    "missing: rqctl runbook, argument 1, value migration",
+    "missing: rqctl runbook, argument 1, value nightly-backup",
+    "missing: rqctl runbook, argument 1, value replace-disk",
+];
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {
@@ -159,14 +168,19 @@ fn need_history() -> Result<(), String> {
     })
 }
 
+fn unintended(mut changes: Vec<String>) -> Vec<String> {
+    changes.retain(|change| !INTENDED_BREAKS.contains(&change.as_str()));
+    changes
+}
+
 fn assert_compatible(part: &Part) {
     let released = (part.parse)(&part.read(Some(LAST_RELEASE)));
     let current = (part.parse)(&part.read(None));
-    let changes = released.breaking_changes(&current);
+    let changes = unintended(released.breaking_changes(&current));
     assert!(
         changes.is_empty(),
         "These changes in {:?} break users of the last release ({LAST_RELEASE}). Restore what is \
-         missing, if need be beside its replacement, and keep optional what was optional. If only \
+         missing, or list the change in INTENDED_BREAKS and its upgrade step in the changelog. If only \
          the form of the files has changed, adapt tests/external/compatibility.\n{}",
         part.files,
         changes.join("\n")

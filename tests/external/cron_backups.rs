@@ -1,14 +1,8 @@
-//! Backup jobs under several users and on small disks, and the faults of 0.7.0's choice of a backup.
+//! Backup jobs under several users and on small disks.
 
-use rq_tests::{Node, Random};
+use rq_tests::Node;
 
-use crate::{
-    Suite,
-    backup_search::{Incident, search_files},
-    desk::Desk,
-    full_disk::Disk,
-    releases::FORMAT_8,
-};
+use crate::{Suite, desk::Desk, full_disk::Disk};
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {
@@ -20,11 +14,6 @@ pub(crate) fn suites() -> Vec<Suite> {
             run: full_temporary_directory,
         },
         Suite { name: "cron_backups::a_run_as_root_stops_no_later_one", need, run: run_as_root },
-        Suite {
-            name: "cron_backups::the_search_finds_known_faults",
-            need: || FORMAT_8.rqctl().map(drop),
-            run: known_faults,
-        },
     ]
 }
 
@@ -67,16 +56,4 @@ fn run_as_root() {
         0,
         "change its owner",
     );
-}
-
-fn known_faults() {
-    let (rqctl, (_, seed)) = (FORMAT_8.rqctl().unwrap(), Random::from_environment(1));
-    for (incident, expected) in [
-        (Incident::LaggingNode, "exits with 0"),
-        (Incident::Link, "damaged data"),
-        (Incident::Copy, "exits with 0"),
-    ] {
-        let violation = search_files(&rqctl, &[incident], seed).unwrap_err();
-        assert!(violation.contains(expected), "{violation}");
-    }
 }

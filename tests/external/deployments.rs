@@ -11,7 +11,7 @@ use rq_tests::{binaries, lan};
 use tempfile::TempDir;
 
 use crate::{
-    Suite, clients::tool, isolation, mount::need_fuse, packages, releases::FORMAT_5, skipping,
+    Suite, clients::tool, isolation, mount::need_fuse, packages, releases::previous_rqd, skipping,
 };
 
 /// The commands that `one-address.sh` leaves out. They contact no existing cluster, or need Docker, systemd or a keyring.
@@ -82,11 +82,6 @@ pub(crate) fn suites() -> Vec<Suite> {
             need: || need_proxy("nginx"),
             run: || proxy("nginx"),
         },
-        Suite {
-            name: "deployments::older_member",
-            need: || need_fuse().and(FORMAT_5.rqd().map(drop)),
-            run: older_member,
-        },
         docker_suite!("single_container"),
         docker_suite!("volumes_that_root_owns"),
         docker_suite!("compose_cluster"),
@@ -111,7 +106,7 @@ fn need_proxy(program: &str) -> Result<(), String> {
 fn need_engine() -> Result<(), String> {
     skipping::need_docker()?;
     packages::need_image()?;
-    FORMAT_5.rqd().map(drop)
+    previous_rqd().map(drop)
 }
 
 fn script(name: &str) -> PathBuf {
@@ -166,10 +161,6 @@ fn proxy(program: &str) {
     run(isolation::in_new_machine().arg(script("proxy.sh")).arg(program));
 }
 
-fn older_member() {
-    run(isolation::in_new_machine().arg(script("older-member.sh")).arg(FORMAT_5.rqd().unwrap()));
-}
-
 fn covers_every_command() {
     let scenario = fs::read_to_string(script("one-address.sh")).unwrap();
     let root = rqctl::cli::command();
@@ -198,7 +189,7 @@ fn docker(scenario: &str) {
     machine.start_docker();
     lan::copy_with_libraries(&machine.path("application/root"), &["/usr/bin/sqlite3"]);
     fs::create_dir(machine.path("older")).unwrap();
-    fs::copy(FORMAT_5.rqd().unwrap(), machine.path("older/rqd")).unwrap();
+    fs::copy(previous_rqd().unwrap(), machine.path("older/rqd")).unwrap();
     if let Err(transcript) = machine.run(&format!("'{}' {scenario}", script("docker.sh").display()))
     {
         let print_logs = "for name in $(docker ps --all --format '{{.Names}}'); do

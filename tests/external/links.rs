@@ -12,7 +12,7 @@ use rq_tests::{
 };
 use serde_json::json;
 
-use crate::{Suite, desk::Desk, nemesis::need_network, releases::RELEASE_0_10};
+use crate::{Suite, desk::Desk, nemesis::need_network, releases::previous_rqd};
 
 /// How long a client waits for the response to a write that may be blocked.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,7 +27,7 @@ pub(crate) fn suites() -> Vec<Suite> {
             Suite { name: concat!("links::", stringify!($test)), need: $need, run: $test }
         };
     }
-    let need_release = || need_network().and_then(|()| RELEASE_0_10.rqd().map(drop));
+    let need_release = || need_network().and_then(|()| previous_rqd().map(drop));
     vec![
         suite!(a_leader_whose_large_packets_are_dropped_is_replaced, need_network),
         suite!(a_leader_whose_jumbo_frames_are_dropped_is_replaced, need_network),
@@ -281,9 +281,8 @@ fn a_large_entry_breaks_no_slow_link() {
     commit_on_slow_links(&start(three_voters(0)));
 }
 
-/// Such members report no progress while they receive an entry, but do respond to probes.
 fn members_of_the_last_release_raise_no_alarm() {
-    let mut cluster = start(three_voters(0).program(RELEASE_0_10.rqd().unwrap()));
+    let mut cluster = start(three_voters(0).program(previous_rqd().unwrap()));
     cluster.stop(0);
     cluster.node_mut(0).use_program(rq_tests::binaries::rqd());
     cluster.launch_again(0);

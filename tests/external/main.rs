@@ -59,10 +59,6 @@ mod crowded_disk;
 #[path = "../e2e/desk.rs"]
 mod desk;
 
-#[path = "../e2e/backup_search.rs"]
-#[expect(dead_code, reason = "the other tier uses more of it")]
-mod backup_search;
-
 /// Programs that read the file beside their node.
 mod local_reads;
 

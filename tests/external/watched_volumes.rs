@@ -2,7 +2,9 @@
 
 use std::fs;
 
-use crate::{Suite, desk::Desk, full_disk::Disk, releases::FORMAT_8};
+use rq_tests::binaries::tests_root;
+
+use crate::{Suite, desk::Desk, full_disk::Disk};
 
 const WATCH: &str = "rqctl archive watch data vault --interval 50ms";
 const AS_USER: &str = "setpriv --reuid 1234 --regid 1234 --clear-groups";
@@ -23,7 +25,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "watched_volumes::a_sidecar", need, run: sidecar },
         Suite {
             name: "upgrade::format_8::a_volume_that_is_behind_is_restored",
-            need: || FORMAT_8.rqctl().map(drop),
+            need,
             run: old_volume,
         },
     ]
@@ -129,10 +131,13 @@ fn command_user() {
 
 fn old_volume() {
     let desk = Desk::new();
-    let old = format!("{} archive watch data vault --", FORMAT_8.rqctl().unwrap().display());
-    let update = format!("{old} {SQLITE} data/a.db 'UPDATE t SET v = v + 1'");
-    desk.ok(&format!("mkdir data; sqlite3 data/a.db {CREATE}; {update}; mv data first; {update}; {update}; rm -r data; mv first data"));
-    desk.ok(&format!("{WATCH} --if-stale restore -- true"));
+    let stored = tests_root().join("data/format-8/stale-volume.tar.xz");
+    desk.ok(&format!("tar --no-same-owner -xJf '{}'", stored.display()));
+
+    // The archive names its file by the absolute path.
+    desk.ok(&format!(
+        "unshare -m sh -ec 'mount --bind . /mnt; cd /mnt; {WATCH} --if-stale restore -- true'"
+    ));
     assert_eq!(desk.ok("sqlite3 data/a.db 'SELECT v FROM t'"), "4");
 }
 

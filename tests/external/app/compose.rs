@@ -20,7 +20,7 @@ use rq_tests::{
     manual, wait_until,
 };
 
-use crate::{Suite, releases::FORMAT_6};
+use crate::Suite;
 
 const CREATE: &str = "rqctl app create wiki --from /srv/wiki --compose";
 const VERSION: &str = "docker exec wiki-web sh -c 'test ! -e /data/downgraded && echo $VERSION'";
@@ -37,10 +37,6 @@ fn need_current() -> Result<(), String> {
     [DockerRelease::current_prefix().join("sbin/dockerd"), old_compose()].iter().try_for_each(
         |program| crate::clients::tool(std::process::Command::new(program).arg("--version")),
     )
-}
-
-fn need_previous_release() -> Result<(), String> {
-    need().and_then(|()| FORMAT_6.rqctl()).map(drop)
 }
 
 /// Defines the suite that runs a test in its own namespaces, on the installed or the current Docker.
@@ -72,7 +68,7 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!(current, creation::a_failed_creation_leaves_the_project_as_it_was),
         suite!(installed, deployment::deployments_change_all_or_nothing, need),
         suite!(current, deployment::deployments_change_all_or_nothing),
-        suite!(installed, volumes::volumes_leave_the_folder_on_request, need_previous_release),
+        suite!(installed, volumes::the_folder_cannot_reach_the_volumes, need),
         suite!(current, standbys::a_ready_standby_can_take_over),
         suite!(current, images::hooks_and_local_images_are_pinned),
     ]

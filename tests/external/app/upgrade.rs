@@ -1,4 +1,5 @@
-//! The directories of 0.4.0 and later open completely, and their hosts and nodes work with those of this version.
+//! The directories of 0.4.0 and later open completely, and the hosts and nodes of the previous release work with
+//! those of this one.
 
 use std::{fs, path::Path, process::Command};
 
@@ -8,13 +9,14 @@ use crate::{
     clients::{source, tool},
     mount::{need_fuse, rqctl, shell},
     releases::{
-        FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10, Release,
+        FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10, RELEASE_0_11,
+        Release, previous_rqctl, previous_rqd,
     },
     upgrade::start_at,
 };
 
-const RELEASES: [Release; 7] =
-    [FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10];
+const RELEASES: [Release; 8] =
+    [FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10, RELEASE_0_11];
 /// The HTTP port of the first stored node.
 const FIRST_PORT: u16 = 4921;
 /// Connects to the node with the stored Compose project.
@@ -22,7 +24,7 @@ const RQCTL: &str = "rqctl --host 127.0.0.1:4931";
 
 pub(super) fn need() -> Result<(), String> {
     need_fuse()?;
-    RELEASES.iter().try_for_each(|release| release.rqd().and(release.rqctl()).map(drop))
+    previous_rqd().and(previous_rqctl()).map(drop)
 }
 
 #[track_caller]
@@ -66,13 +68,9 @@ fn assert_directories_open(release: &Release) {
 
 /// The application moves between an old and a new host while none, some and all of the nodes are upgraded.
 pub(super) fn an_application_runs_throughout_a_rolling_upgrade() {
-    RELEASES.iter().for_each(upgrade_with_application);
-}
-
-fn upgrade_with_application(release: &Release) {
-    let directory = release.data();
+    let directory = RELEASE_0_11.data();
     let data = directory.path().join("apps");
-    let mut cluster = start_at(FIRST_PORT, &data, &release.rqd().unwrap());
+    let mut cluster = start_at(FIRST_PORT, &data, &previous_rqd().unwrap());
     let acknowledged = data.join("acknowledged");
     let script = r#"while sqlite3 mnt/wal.db 'CREATE TABLE IF NOT EXISTS new (x); INSERT INTO new VALUES (1)'
         do echo >> "$0"; sleep 0.05; done"#;
@@ -82,7 +80,7 @@ fn upgrade_with_application(release: &Release) {
         let before = commits();
         wait_until("the application commits", || commits() > before + 2);
     };
-    let programs = [binaries::rqctl(), &release.rqctl().unwrap()];
+    let programs = [binaries::rqctl(), &previous_rqctl().unwrap()];
     for step in 0..5 {
         let mut host = Mount::with_program(programs[step % 2], &cluster.http_addrs(), &command);
         host.subcommand = ["app", "run", "wiki"].map(str::to_owned).into();

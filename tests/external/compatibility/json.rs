@@ -7,8 +7,8 @@ use rq_tests::{Node, binaries};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::Interface;
-use crate::releases::RELEASE_0_10;
+use super::{Interface, unintended};
+use crate::releases::{previous_rqctl, previous_rqd};
 
 /// The commands, in their order. Commas separate the arguments.
 const COMMANDS: &[&str] = &[
@@ -51,15 +51,15 @@ const COMMANDS: &[&str] = &[
 ];
 
 pub(super) fn need() -> Result<(), String> {
-    RELEASE_0_10.rqd().and(RELEASE_0_10.rqctl()).map(drop)
+    previous_rqd().and(previous_rqctl()).map(drop)
 }
 
 pub(super) fn keys_and_exit_codes_are_kept() {
-    let released = observe(&RELEASE_0_10.rqd().unwrap(), &RELEASE_0_10.rqctl().unwrap());
+    let released = observe(&previous_rqd().unwrap(), &previous_rqctl().unwrap());
     let current = observe(binaries::rqd(), binaries::rqctl());
     assert!(released.offers.contains("backup,list,backups: $[].manifest.sha256"));
     assert!(released.offers.contains("backup,show,missing: exit code 9"));
-    assert_eq!(released.breaking_changes(&current), [""; 0]);
+    assert_eq!(unintended(released.breaking_changes(&current)), [""; 0]);
 }
 
 fn observe(rqd: &Path, rqctl: &Path) -> Interface {

@@ -1,4 +1,4 @@
-//! Mounts and nodes of this version work with those of 0.3.0, and with the caches of 0.3.0 and later.
+//! Mounts and nodes of this version work with those of the previous release, and with the caches of 0.3.0 and later.
 
 use std::fs;
 
@@ -6,19 +6,30 @@ use rq_tests::{Mount, Node, binaries, cluster::Cluster, wait_until};
 
 use super::{connect, hosts, need_fuse, number, rqctl, shell};
 use crate::releases::{
-    FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10, Release,
+    FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10,
+    RELEASE_0_11, Release, previous_rqctl, previous_rqd,
 };
 
 pub(super) fn need() -> Result<(), String> {
     need_fuse()?;
-    FORMAT_4.rqd()?;
-    FORMAT_4.rqctl().map(drop)
+    previous_rqd()?;
+    previous_rqctl().map(drop)
 }
 
 pub(super) fn the_stored_cache_catches_up() {
-    [FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10]
-        .iter()
-        .for_each(assert_cache_catches_up);
+    [
+        FORMAT_4,
+        FORMAT_5,
+        FORMAT_6,
+        FORMAT_7,
+        FORMAT_8,
+        FORMAT_9,
+        FORMAT_10,
+        RELEASE_0_10,
+        RELEASE_0_11,
+    ]
+    .iter()
+    .for_each(assert_cache_catches_up);
 }
 
 fn assert_cache_catches_up(release: &Release) {
@@ -43,8 +54,8 @@ fn assert_cache_catches_up(release: &Release) {
 
 /// An old and a new mount keep their connections while none, some and all of the nodes are upgraded.
 pub(super) fn both_versions_work_throughout_a_rolling_upgrade() {
-    let mut cluster = Cluster::builder(3).program(FORMAT_4.rqd().unwrap()).start();
-    let mounts = [&FORMAT_4.rqctl().unwrap(), binaries::rqctl()].map(|program| {
+    let mut cluster = Cluster::builder(3).program(previous_rqd().unwrap()).start();
+    let mounts = [&previous_rqctl().unwrap(), binaries::rqctl()].map(|program| {
         let mut mount = Mount::with_program(program, &cluster.http_addrs(), &[]);
         mount.launch().wait_for("Mounted");
         mount
@@ -82,10 +93,10 @@ pub(super) fn both_versions_work_throughout_a_rolling_upgrade() {
 
 pub(super) fn the_command_moves_between_versions() {
     let flags = ["--exclusive", "--", "sleep", "1000"];
-    for rqd in [&FORMAT_4.rqd().unwrap(), binaries::rqd()] {
+    for rqd in [&previous_rqd().unwrap(), binaries::rqd()] {
         let cluster = Cluster::builder(1).program(rqd.to_owned()).start();
         let hosts = cluster.http_addrs();
-        let mut old = Mount::with_program(&FORMAT_4.rqctl().unwrap(), &hosts, &flags);
+        let mut old = Mount::with_program(&previous_rqctl().unwrap(), &hosts, &flags);
         old.launch().wait_for("Mounted");
         shell(&old.database(), "CREATE TABLE t AS SELECT 1 AS x").unwrap();
         let mut new = Mount::new(&hosts, &flags);

@@ -127,16 +127,11 @@ impl ComposeLab {
 
     /// Starts the service `host`.
     pub fn start_host(&mut self, number: usize) {
-        self.start_host_with(number, "rqctl");
-    }
-
-    /// Starts the service `host` with this release of `rqctl`.
-    pub fn start_host_with(&mut self, number: usize, program: &str) {
         let arguments = format!(
             "app run wiki /srv/wiki --compose --address {ADDRESS} --lease {:?} --cache-dir /srv/cache",
             self.lease
         );
-        self.machines[number].start("host", &format!("env {CREDENTIALS} {program} {arguments}"));
+        self.start_rqctl(number, "host", &arguments);
     }
 
     /// Makes the first server active, and the second a standby.

@@ -11,7 +11,6 @@ use rq_tests::{
 use rustix::process::Signal;
 
 use super::{CREATE, LEASE};
-use crate::releases::FORMAT_5;
 
 const STATE: &str =
     "docker inspect wiki-web --format '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}'";
@@ -68,19 +67,6 @@ pub(super) fn a_failed_creation_leaves_the_project_as_it_was(docker: DockerRelea
         "rqctl app create empty; rqctl app run empty plain --compose",
         "not a Compose project",
     );
-    if let Ok(old) = FORMAT_5.rqctl() {
-        lab.run(0, "rqctl backup create backup.db");
-        lab.fail(
-            0,
-            &format!("{} app run wiki plain -- true", old.display()),
-            "rqctl 0.5.0 or later",
-        );
-        lab.fail(
-            0,
-            &format!("{} app restore wiki --from backup.db --confirm wiki", old.display()),
-            "together with their images",
-        );
-    }
     lab.start_host(0);
     lab.wait_for_active(0);
     lab.expect(0, "cd wiki; docker compose ps", &["notes-worker-1"]);

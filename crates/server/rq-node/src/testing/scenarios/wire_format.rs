@@ -1,12 +1,12 @@
-//! Checks that internode messages have the same bytes as in release 0.1.0, which a rolling upgrade relies on.
-//! A response may have further fields, such as the codes of an error, which old releases ignore.
+//! Checks that internode messages have the same bytes as in release 0.11.0, which a rolling upgrade relies on.
+//! A response may have further fields, which that release ignores.
 
 use bytes::Bytes;
 
 use crate::base::protobuf::Fields;
 
-/// The sample messages of the fuzzing decoders as 0.1.0 encoded them: a decoder's name and hexadecimal bytes per line.
-const RELEASED: &str = include_str!("wire-0.1.0.txt");
+/// The sample messages of the fuzzing decoders as 0.11.0 encoded them: a decoder's name and hexadecimal bytes per line.
+const RELEASED: &str = include_str!("wire-0.11.0.txt");
 
 #[test]
 fn messages_are_encoded_and_decoded_as_in_the_released_version() {
