@@ -6040,7 +6040,7 @@ module completions {
   ]
 
   def "nu-complete rqctl runbook name" [] {
-    [ "lost-node" "lost-quorum" "lost-quorum-containers" "lost-cluster" "lost-key" "damaged-file" "roll-back" "full-disk" "split-network" "two-clusters" "app-down" "stuck-mount" "upgrade" "app-upgrade" "certificates" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" "migration" "nightly-backup" "replace-disk" ]
+    [ "lost-node" "lost-quorum" "lost-quorum-containers" "lost-cluster" "lost-key" "damaged-file" "roll-back" "full-disk" "split-network" "two-clusters" "app-down" "stuck-mount" "upgrade" "app-upgrade" "certificates" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" ]
   }
 
   def "nu-complete rqctl runbook tls" [] {

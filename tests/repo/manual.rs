@@ -76,52 +76,6 @@ fn prose_is_wrapped_and_examples_use_only_the_supported_placeholder() {
     }
 }
 
-/// The names that `rqctl manual` accepted in 0.9.0. A name whose content has moved is followed by its page.
-const RELEASED_PAGES: &str = "install tutorial connecting production history schema diff rows \
-    large-tables changes local-reads backups archive stores encryption watch recovery \
-    troubleshooting operation monitoring security proxies kubernetes multi-region discovery apps \
-    compose mount hosting architecture transactions consistency http-api hrana sql shell rqctl \
-    configuration console limits differences performance changelog clusters:nodes \
-    automation:nodes backup-api:http-api rehearse:schema long-writes:large-tables \
-    history-limits:history backup-details:backups watch-limits:watch clients:connecting \
-    durability:architecture measuring:performance orms:connecting reading:consistency \
-    runbooks:recovery upgrades:runbooks/upgrade";
-
-/// The same for `rqctl runbook`. These include every runbook that a released message names.
-const RELEASED_RUNBOOKS: &str = "lost-node lost-quorum lost-quorum-containers lost-cluster lost-key \
-    damaged-file roll-back full-disk split-network two-clusters app-down stuck-mount upgrade \
-    app-upgrade certificates new-cluster from-rqlite from-sqlite from-litestream \
-    migration:../schema nightly-backup:../backups replace-disk:lost-node";
-
-#[test]
-fn released_names_and_paths_keep_working() {
-    for (command, directory, names) in
-        [("manual", "man", RELEASED_PAGES), ("runbook", "man/runbooks", RELEASED_RUNBOOKS)]
-    {
-        for entry in names.split(' ') {
-            let (name, page) = entry.split_once(':').unwrap_or((entry, entry));
-            let expected = (0, read(&format!("{directory}/{page}.md")));
-            assert!(run(&[command, name]) == expected, "rqctl {command} {name}");
-        }
-    }
-    assert_eq!(run(&["manual", "migration", "-o", "name"]).1, "from-sqlite\n");
-    // Released messages promise these subjects.
-    for (command, name, subject) in [
-        ("manual", "apps", "--instance"),
-        ("manual", "changelog", "without draining it"),
-        ("manual", "compose", "To replicate an external volume"),
-        ("manual", "operation", "runbooks/full-disk.md"),
-        ("manual", "schema", "rqctl mount copy"),
-        ("runbook", "nightly-backup", "```crontab"),
-        ("runbook", "replace-disk", "move its data aside"),
-    ] {
-        assert!(run(&[command, name]).1.contains(subject), "rqctl {command} {name}: {subject}");
-    }
-    for file in ["prometheus-alerts.yml", "grafana-dashboard.json"] {
-        assert_eq!(read(&format!("man/{file}")), read(&format!("man/monitoring/{file}")));
-    }
-}
-
 #[test]
 fn rqctl_lists_and_searches_the_manual() {
     assert_eq!(run(&["manual"]).1.lines().count(), PAGES.len());

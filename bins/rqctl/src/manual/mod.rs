@@ -87,33 +87,9 @@ pub const RUNBOOKS: [(&str, &str); 19] = documents! { "man/runbooks":
     "from-litestream"
 };
 
-/// The page names of earlier releases, each with the page or runbook that now has its content.
-pub(crate) const FORMER_PAGES: [(&str, &str); 16] = [
-    ("automation", "nodes"),
-    ("backup-api", "http-api"),
-    ("backup-details", "backups"),
-    ("clients", "connecting"),
-    ("clusters", "nodes"),
-    ("durability", "architecture"),
-    ("history-limits", "history"),
-    ("long-writes", "large-tables"),
-    ("measuring", "performance"),
-    ("migration", "from-sqlite"),
-    ("orms", "connecting"),
-    ("reading", "consistency"),
-    ("rehearse", "schema"),
-    ("runbooks", "recovery"),
-    ("upgrades", "upgrade"),
-    ("watch-limits", "watch"),
-];
-
-/// The same for the names of runbooks.
-pub(crate) const FORMER_RUNBOOKS: [(&str, &str); 3] =
-    [("migration", "schema"), ("nightly-backup", "backups"), ("replace-disk", "lost-node")];
-
 /// The names that `rqctl runbook` accepts.
 pub(crate) fn runbook_names() -> impl Iterator<Item = &'static str> {
-    RUNBOOKS.into_iter().chain(FORMER_RUNBOOKS).map(|(name, _)| name)
+    RUNBOOKS.into_iter().map(|(name, _)| name)
 }
 
 /// The heading in the first line of a page or runbook.

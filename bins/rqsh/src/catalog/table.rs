@@ -15,9 +15,6 @@ pub(crate) struct Command {
     pub(crate) help: &'static str,
     /// The kind of arguments, for parsing and completion.
     pub(crate) takes: ArgumentKind,
-    /// Whether prefixes of the name are matched. Every command that is newer than 0.5.0 has `abbreviable: false`, so that it
-    /// never makes an abbreviation in an existing script ambiguous.
-    pub(crate) is_abbreviable: bool,
 }
 
 /// The kind of arguments that a command takes.
@@ -63,7 +60,7 @@ pub(crate) const LEVELS: &[&str] = &["none", "weak", "linearizable", "strong", "
 
 /// Builds the table from rows of ID, names, argument synopsis, argument kind and help.
 macro_rules! commands {
-    ($($id:ident $name:literal $(or $other:literal)* ($arguments:literal) $takes:expr, $help:literal $(, abbreviable: $abbreviable:literal)?;)*) => {
+    ($($id:ident $name:literal $(or $other:literal)* ($arguments:literal) $takes:expr, $help:literal;)*) => {
         /// Identifies a dot command. The compiler checks that the dispatcher has a handler for each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum CommandId {
@@ -78,7 +75,6 @@ macro_rules! commands {
             arguments: $arguments,
             help: $help,
             takes: $takes,
-            is_abbreviable: true $(&& $abbreviable)?,
         }),*];
     };
 }
@@ -99,7 +95,7 @@ commands! {
     Param "param" or "parameter" ("[set NAME VALUE | unset NAME | clear]") ArgumentKind::Words(&["set", "unset", "clear", "list"]), "Show and set the bind parameters :name, @name, $name and ?1";
     Tx "tx" ("[list | try | retry | edit | drop NUMBER | save FILE]") ArgumentKind::Words(&["list", "try", "retry", "edit", "drop", "save"]), "List, edit or rerun the statements since BEGIN";
     Edit "edit" or "e" ("[FILE]") ArgumentKind::File, "Edit the last statement or a file in $VISUAL or $EDITOR, then run it";
-    Batch "batch" ("[--dry-run] [--for TIME] ... SQL") ArgumentKind::Sql, "Run a large UPDATE or DELETE in batches, so that other writes continue; .batch --help lists all flags", abbreviable: false;
+    Batch "batch" ("[--dry-run] [--for TIME] ... SQL") ArgumentKind::Sql, "Run a large UPDATE or DELETE in batches, so that other writes continue; .batch --help lists all flags";
     Watch "watch" ("[SECONDS] [--count NUMBER] [--until-empty] [--diff] [SQL]") ArgumentKind::Sql, "Repeat a query, or the last one, until Ctrl-C, a number of times, or until it returns no rows; --diff prints added and removed rows";
     Query "query" ("[NAME [[VARIABLE=]VALUE ...] | save NAME | drop NAME]") ArgumentKind::Query, "List or run saved queries, or save the last statement under a name";
     Diff "diff" ("[levels] SQL") ArgumentKind::Sql, "Compare a query's result on every node, or at every level, to find replication lag or divergence";
@@ -109,7 +105,7 @@ commands! {
     Types "types" ("[on | off]") SWITCH, "Show column types in the header of tables";
     NullValue "nullvalue" ("[TEXT]") ArgumentKind::Nothing, "Set the text printed for NULL; without TEXT, use each mode's default";
     Separator "separator" ("TEXT") ArgumentKind::Nothing, "Set the field separator for the modes list and csv";
-    Width "width" ("[NUMBER ...]") ArgumentKind::Nothing, "Set the minimum widths of the columns of tables; a negative width aligns to the right", abbreviable: false;
+    Width "width" ("[NUMBER ...]") ArgumentKind::Nothing, "Set the minimum widths of the columns of tables; a negative width aligns to the right";
     Wrap "wrap" ("[on | off]") SWITCH, "Wrap values that are too wide for the terminal instead of truncating them";
     MaxRows "maxrows" ("[NUMBER | off]") ArgumentKind::Nothing, "Limit the number of rows shown on a terminal; .last shows all";
     Defuse "defuse" ("[on | off]") SWITCH, "Escape csv and tsv values that a spreadsheet would evaluate as formulas";
@@ -130,7 +126,7 @@ commands! {
     Bail "bail" ("[on | off]") SWITCH, "Stop scripts at their first error";
     ForceWrites "forcewrites" ("[on | off]") SWITCH, "Send every statement as a write";
     BlobArray "blobarray" ("[on | off]") SWITCH, "Accepted for compatibility with rqlite; has no effect";
-    Timeout "timeout" ("MILLISECONDS") ArgumentKind::Nothing, "Accepted for compatibility with sqlite3; has no effect, because writes wait on the server", abbreviable: false;
+    Timeout "timeout" ("MILLISECONDS") ArgumentKind::Nothing, "Accepted for compatibility with sqlite3; has no effect, because writes wait on the server";
     Keys "keys" ("[emacs | vi]") ArgumentKind::Words(&["emacs", "vi"]), "Select the key bindings of the prompt";
     Prompt "prompt" ("[TEXT | off]") ArgumentKind::Nothing, "Set the prompt; it may contain {profile}, {user}, {host}, {node}, {role}, {level}, {read-only}, {tx} and {state}";
     History "history" or "s" ("[NUMBER] [TEXT]") ArgumentKind::Nothing, "Show the last NUMBER history entries (default: 20) with timestamps, optionally only those that contain TEXT";
@@ -146,15 +142,15 @@ commands! {
     Ready "ready" ("") ArgumentKind::Nothing, "Check whether the cluster is ready";
     Stepdown "stepdown" ("[NODE]") ArgumentKind::Node, "Transfer leadership";
     Remove "remove" ("NODE") ArgumentKind::Node, "Remove a node from the cluster permanently";
-    Shrink "shrink" ("[--dry-run] [--for TIME] ...") ArgumentKind::Nothing, "Return the free pages of the database to the file system; .shrink --help lists all flags", abbreviable: false;
+    Shrink "shrink" ("[--dry-run] [--for TIME] ...") ArgumentKind::Nothing, "Return the free pages of the database to the file system; .shrink --help lists all flags";
     Snapshot "snapshot" ("[--node NODE | ENTRIES]") ArgumentKind::Nothing, "Take a snapshot and truncate the Raft log, keeping ENTRIES entries if given";
     Reap "reap" ("") ArgumentKind::Nothing, "Remove old snapshots";
     Expvar "expvar" ("[KEY]") ArgumentKind::Nothing, "Show the counters of a node";
     Extensions "extensions" ("") ArgumentKind::Nothing, "List the loaded SQLite extensions";
     Sysdump "sysdump" ("FILE") ArgumentKind::File, "Write diagnostics from all members to a file";
     Import "import" ("FILE TABLE [--dry-run] [--create] [--existing skip|update] [--rejects FILE] [--no-header] ...") ArgumentKind::FileAndTable, "Insert the rows of a CSV, TSV or JSON file into a table; .import --help lists all flags";
-    Writes "writes" ("[TABLE [KEY]]") ArgumentKind::Table, "List the cluster's recent writes, those to a table, or the changes of one row", abbreviable: false;
-    Undo "undo" ("[ID]") ArgumentKind::Nothing, "Revert this shell's last write, or the one with this ID; later writes stay", abbreviable: false;
+    Writes "writes" ("[TABLE [KEY]]") ArgumentKind::Table, "List the cluster's recent writes, those to a table, or the changes of one row";
+    Undo "undo" ("[ID]") ArgumentKind::Nothing, "Revert this shell's last write, or the one with this ID; later writes stay";
     Backup "backup" ("FILE [--force] [--vacuum] [--compress] [--node NODE] [--encrypt-to KEY]") ArgumentKind::File, "Back up the database to a SQLite file";
     Dump "dump" ("[FILE [TABLE,TABLE]] [--force]") ArgumentKind::File, "Dump the database or some tables as SQL, to the output or a file";
     Restore "restore" ("FILE [--at TIME] [--identity FILE]") ArgumentKind::File, "Restore the database from a backup or an archive";

@@ -13,7 +13,7 @@ use rq_terminal::{
 use serde_json::json;
 
 use self::names::{ClusterNames, DEFAULT_NAMES};
-use crate::manual::{FORMER_PAGES, FORMER_RUNBOOKS, PAGES, RUNBOOKS, search::search, title};
+use crate::manual::{PAGES, RUNBOOKS, search::search, title};
 
 /// The number of search results in the output for people. The other formats have all results.
 const RESULTS_SHOWN: usize = 8;
@@ -24,11 +24,7 @@ const CONTAINERS: &str = "lost-quorum-containers";
 /// Lists the pages, shows the page that `words` names, or searches for `words`.
 pub(super) fn manual(context: &Context, words: &[String]) -> Result<(), Failure> {
     let query = words.join(" ");
-    let report = match page(&PAGES, &query).or_else(|| former_page(&FORMER_PAGES, &query)) {
-        // A former name that `runbook` also accepts is ambiguous. Scripts still get the former page.
-        Some(former) if find_runbook(&query).is_some() => {
-            Report { text: search_results(&query)?.text, ..former }
-        }
+    let report = match page(&PAGES, &query) {
         Some(page) => page,
         None if words.is_empty() => list(&PAGES),
         None => search_results(&query)?,
@@ -38,7 +34,7 @@ pub(super) fn manual(context: &Context, words: &[String]) -> Result<(), Failure>
 
 /// Shows a runbook, or lists them all.
 pub(super) fn runbook(context: &Context, name: Option<&str>) -> Result<(), Failure> {
-    let Some(mut report) = name.and_then(find_runbook) else {
+    let Some(mut report) = name.and_then(|name| page(&RUNBOOKS, name)) else {
         return context.print(&list(&RUNBOOKS));
     };
 
@@ -59,19 +55,10 @@ pub(super) fn runbook(context: &Context, name: Option<&str>) -> Result<(), Failu
     context.print(&report)
 }
 
-fn find_runbook(wanted: &str) -> Option<Report> {
-    page(&RUNBOOKS, wanted).or_else(|| former_page(&FORMER_RUNBOOKS, wanted))
-}
-
 fn page(documents: &[(&str, &str)], wanted: &str) -> Option<Report> {
     let &(name, text) = documents.iter().find(|(name, _)| *name == wanted)?;
     let data = json!({ "name": name, "title": title(text), "text": text });
     Some(Report { data, names: vec![name.to_owned()], text: text.to_owned() })
-}
-
-fn former_page(names: &[(&str, &str)], wanted: &str) -> Option<Report> {
-    let &(_, current) = names.iter().find(|(former, _)| *former == wanted)?;
-    page(&PAGES, current).or_else(|| page(&RUNBOOKS, current))
 }
 
 fn list(documents: &[(&str, &str)]) -> Report {
