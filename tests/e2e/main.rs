@@ -117,6 +117,9 @@ mod roll_checks;
 /// Requests that one node relays to another.
 mod relay;
 
+/// Mounts and hosts of unsupported releases.
+mod unsupported_hosts;
+
 /// Sessions of libSQL's remote protocol on several nodes.
 mod hrana;
 

@@ -14,7 +14,6 @@ use std::{
 use bytes::{Buf as _, Bytes};
 use console::Term;
 use rq_api::{
-    error::{Code, read_header},
     headers,
     nodes::{Contact, Node},
     params::{Level, Params},
@@ -106,8 +105,6 @@ pub(crate) struct ResponseInfo {
     pub(crate) level: Option<String>,
     /// Whether the request was sent as a write.
     pub(crate) was_write: bool,
-    /// Whether the result contains an infinite number, which nodes of the first release send as NULL.
-    pub(crate) has_infinity: bool,
     /// The fields of the response other than its results.
     pub(crate) tail: Tail,
     /// The time until the response headers arrived.
@@ -302,13 +299,16 @@ impl Connection {
         began: Instant,
         receiver: &mut dyn Receiver,
     ) -> Result<ResponseInfo, Failure> {
+        if let Some(mismatch) = response.release().and_then(|it| it.node_mismatch("the node")) {
+            static WARNING: std::sync::Once = std::sync::Once::new();
+            WARNING.call_once(|| rq_terminal::terminal::warn(&mismatch));
+        }
+
         let header = |name| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
         let mut info = ResponseInfo {
             served_by: header(headers::SERVED_BY),
             level: header(headers::LEVEL),
             was_write: effect == Effect::Write,
-            has_infinity: header(headers::ERROR)
-                .is_some_and(|value| read_header(&value).0 == Some(Code::ValueNotRepresentable)),
             waited: began.elapsed(),
             ..ResponseInfo::default()
         };

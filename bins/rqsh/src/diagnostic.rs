@@ -9,7 +9,6 @@ use rq_sql::sqlite_messages::{
 };
 use rq_sql::{
     classify::first_keyword,
-    schema::AlterColumn,
     token::{Token, tokens},
 };
 use rq_terminal::failure::{Exit, Failure};
@@ -52,10 +51,6 @@ pub(crate) fn explain(
         explained.push_str(
             "\nThese are typographic quotes; SQL needs ' for a string and \" for an identifier",
         );
-    } else if offending_token(message).is_some_and(|token| token.eq_ignore_ascii_case("to"))
-        && AlterColumn::parse(text).is_some()
-    {
-        explained.push_str("\nThis needs rq 0.8.0 on every member, without -stay-compatible");
     } else if is_corruption(message) {
         explained.push_str("\nIf rqctl status reports damage, follow: rqctl runbook damaged-file");
     } else if let Some(hint) = dialect_hint(text, message) {
@@ -334,18 +329,5 @@ mod tests {
         }
         let long = format!("SELECT {}oops", "1, ".repeat(500));
         assert!(explain(&long, "no such column: oops", &[]).lines().all(|line| line.len() < 120));
-    }
-
-    #[test]
-    fn alter_column_names_the_upgrade_that_it_needs() {
-        for (text, token, needs_upgrade) in [
-            ("ALTER TABLE t ALTER COLUMN a TO a TEXT;", "TO", true),
-            ("ALTER TABLE t ALTER COLUMN a TO a TEXT NOT 1", "1", false),
-            ("SELECT TO", "TO", false),
-        ] {
-            let message = format!("near \"{token}\": syntax error");
-            let explained = super::explain(text, 1, &message, None, &[]);
-            assert_eq!(explained.contains("-stay-compatible"), needs_upgrade, "{explained}");
-        }
     }
 }

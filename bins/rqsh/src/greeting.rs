@@ -80,7 +80,7 @@ async fn greeting(client: &Client) -> Result<(String, Option<Server>), Failure> 
 
 /// Whether the server's major or minor version is newer than the shell's.
 fn is_newer(version: &str) -> bool {
-    Release::parse(version) > Release::parse(env!("CARGO_PKG_VERSION"))
+    Release::parse(version) > Some(Release::CURRENT)
 }
 
 #[cfg(test)]

@@ -64,9 +64,6 @@ impl Shell {
         if done.response.was_write {
             self.report_late_interrupt();
         }
-        if done.response.has_infinity {
-            warn("a number is infinite; this older node sends it as NULL");
-        }
         if let Some(name) = sql::setting(&text) {
             let [statement] = statements;
             self.session.pragmas.insert(name, statement);

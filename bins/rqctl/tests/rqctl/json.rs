@@ -51,8 +51,10 @@ fn a_json_log_contains_only_json() {
 #[test]
 fn version_includes_the_node_if_it_is_reachable() {
     let (home, server) = (home(), MockCluster::new(1, &[]).start());
-    for (host, version) in [(&server.address, json!("rq v0.5.0")), (&closed_address(), Value::Null)]
-    {
+    for (host, version) in [
+        (&server.address, json!(concat!("rq ", env!("CARGO_PKG_VERSION")))),
+        (&closed_address(), Value::Null),
+    ] {
         let ended = run(&home, &["version", "-o", "ndjson", "--host", host]);
         assert_eq!((ended.code, &lines(&ended.stdout)[0]["server"]), (Some(0), &version));
     }

@@ -27,6 +27,7 @@ mod members;
 mod plans;
 /// Named connection settings.
 mod profiles;
+mod releases;
 mod rqlite;
 
 /// Importing rows into tables.
@@ -129,7 +130,7 @@ impl MockCluster {
             "POST /db/hold" => http_response("200 OK", r#"{"mark":"7"}"#),
             "GET /db/backup" => self.copy.clone(),
             // The server validates the file more thoroughly than the tool does.
-            "POST /db/load" if seen.body.ends_with(b"damaged") => {
+            "POST /db/load" | "POST /db/stage" if seen.body.ends_with(b"damaged") => {
                 let head = "400 Bad Request\nX-Rq-Error: invalid_request; outcome=not-done";
                 http_response(head, "this is damaged")
             }
@@ -138,6 +139,7 @@ impl MockCluster {
                 r#"{"results":[{"error":"near \"broken\": syntax error"}]}"#,
             ),
             "POST /db/load" => http_response("200 OK", r#"{"results":[]}"#),
+            "POST /db/stage" => http_response("200 OK", r#"{"token":"TOKEN","warnings":[]}"#),
             "GET /readyz" if leader == 0 => {
                 http_response("503 Service Unavailable", "[+]node ok\n[+]leader does not exist")
             }
@@ -166,8 +168,12 @@ impl MockCluster {
     }
 }
 
-const STATUS: &str = r#"{"build":{"rq":"v0.5.0"},"node":{"uptime":"1h2m3.5s"},"store":{"raft":{"term":4,"applied_index":77},
-    "sqlite3":{"db_size":8192},"impairments":["entry 7 is tried again: \u001b[2J"]}}"#;
+const STATUS: &str = concat!(
+    r#"{"build":{"rq":""#,
+    env!("CARGO_PKG_VERSION"),
+    r#""},"node":{"uptime":"1h2m3.5s"},"store":{"raft":{"term":4,"applied_index":77},
+    "sqlite3":{"db_size":8192},"impairments":["entry 7 is tried again: \u001b[2J"]}}"#
+);
 
 #[test]
 fn status_shows_the_leader_and_problems() {
@@ -408,7 +414,7 @@ fn data_is_replaced_only_with_confirmation() {
         server
             .seen()
             .into_iter()
-            .filter(|seen| seen.line.starts_with("POST /db/load"))
+            .filter(|seen| seen.line.starts_with("POST /db/load") || seen.line == "POST /db/stage")
             .collect::<Vec<_>>()
     };
     let ended = run(&home, &["load", "new.db", "--yes", "--host", &server.address]);

@@ -36,7 +36,8 @@ fn cluster_with(id: usize, status: &'static str) -> Server {
 
 #[test]
 fn a_voter_with_a_full_disk_is_not_counted_when_another_is_removed() {
-    let waits = r#"{"store":{"impairments":["the log waits for free space on disk"]}}"#;
+    let waits = r#"{"store":{"disk":{"apply":{"state":"cannot_apply","reason":"no space"}},
+        "impairment_details":[{"kind":"log_waits","message":"the log waits for free space on disk"}]}}"#;
     let server = cluster_with(2, waits);
     let (ended, sent) = changes(&server, &["node", "remove", "3", "--confirm=3"]);
     assert_eq!((ended.code, sent.len()), (Some(11), 0), "{ended:?}");
@@ -48,8 +49,7 @@ fn a_voter_with_a_full_disk_is_not_counted_when_another_is_removed() {
 
 #[test]
 fn a_cluster_whose_leader_refuses_writes_is_not_ready() {
-    let full =
-        r#"{"store":{"impairments":["writes are refused: 5 bytes free on disk, 9 needed"]}}"#;
+    let full = r#"{"store":{"impairment_details":[{"kind":"disk_full","message":"writes are refused: 5 bytes free on disk, 9 needed"}]}}"#;
     let server = cluster_with(1, full);
     for words in [&["health"][..], &["health", "--all"]] {
         let (ended, _) = changes(&server, words);
@@ -73,7 +73,7 @@ fn a_cluster_whose_leader_refuses_writes_is_not_ready() {
 
 #[test]
 fn a_cluster_whose_writes_wait_for_a_long_entry_is_not_ready() {
-    let slow = r#"{"store":{"impairments":["entry 7 has been running for 40 s, and later writes wait for it"]}}"#;
+    let slow = r#"{"store":{"impairment_details":[{"kind":"slow_entry","blocks_writes":true,"message":"entry 7 has been running for 40 s"}]}}"#;
     let server = cluster_with(1, slow);
     assert_eq!(changes(&server, &["health"]).0.code, Some(6));
     let (ended, _) = changes(&server, &["status"]);
@@ -187,7 +187,7 @@ fn the_only_voter_cannot_be_demoted_or_drained() {
 
 #[test]
 fn status_excludes_voters_with_full_disks_and_detects_removed_nodes() {
-    let waits = r#"{"store":{"dir_free":5000000,"impairments":["the log waits for free space on disk"]},
+    let waits = r#"{"store":{"dir_free":5000000,"impairment_details":[{"kind":"log_waits","message":"the log waits for free space on disk"}]},
         "auto_backups":{"last_upload_time":"2001-01-01T00:00:00Z"}}"#;
     let full = Server::start(move |seen| match seen.line.as_str() {
         "GET /status" => http_response("200 OK", waits),
@@ -201,7 +201,7 @@ fn status_excludes_voters_with_full_disks_and_detects_removed_nodes() {
         Some("GET /nodes") => http_response("200 OK", r#"{"nodes":[]}"#),
         _ => http_response(
             "200 OK",
-            r#"{"store":{"impairments":["removed from the cluster at noon; to add it again, start it with -join"]}}"#,
+            r#"{"store":{"impairment_details":[{"kind":"removed","message":"removed from the cluster at noon; to add it again, start it with -join"}]}}"#,
         ),
     });
     let ended = run(&home(), &["status", "--host", &gone.address]);

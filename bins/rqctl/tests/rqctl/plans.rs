@@ -38,10 +38,11 @@ fn changes(server: &Server) -> Vec<String> {
         }
         _ => seen.line.replace("unless_changed=7", "unless_changed=MARK"),
     };
-    // A hold is renewed any number of times.
+    // A hold and a staged file are renewed any number of times.
     let mut is_held = false;
     changes
         .map(line)
+        .filter(|line| !line.ends_with("token=TOKEN"))
         .filter(|line| !line.ends_with("id=ID") || !std::mem::replace(&mut is_held, true))
         .collect()
 }

@@ -327,7 +327,11 @@ fn an_interrupted_load_reports_its_exact_progress() {
 fn holding_node(is_leaderless: bool, allows_readiness: bool) -> Server {
     Server::start(move |seen| {
         let is_probe = seen.body == br#"["SELECT 1"]"#;
-        let no_leader = "503 Service Unavailable\nServer: rqd/0.11.0\nX-Rq-Error: leader_not_found; outcome=not-done";
+        let no_leader = concat!(
+            "503 Service Unavailable\nServer: rqd/",
+            env!("CARGO_PKG_VERSION"),
+            "\nX-Rq-Error: leader_not_found; outcome=not-done"
+        );
         match seen.line.split('?').next().unwrap() {
             "POST /db/execute" | "POST /db/load" => vec![Step::Hold],
             "GET /readyz" if !allows_readiness => http_response("401 Unauthorized", ""),

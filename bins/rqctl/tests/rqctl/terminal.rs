@@ -51,7 +51,7 @@ fn changes_prompt_for_a_name_or_a_yes() {
     let home = home();
     fs::write(home.path().join("new.db"), database(3)).unwrap();
     for (words, question, keys, code, sent) in [
-        (["load", "new.db"], "Type 2 to continue: ", "2\r", 0, 2),
+        (["load", "new.db"], "Type 2 to continue: ", "2\r", 0, 3),
         (["load", "new.db"], "Type 2 to continue: ", "yes\r", 11, 0),
         (["load", "new.db"], "Type 2 to continue: ", "\x03", 130, 0),
         (["leader", "stepdown"], "Continue? [y/N] ", "y\r", 0, 1),
@@ -62,9 +62,11 @@ fn changes_prompt_for_a_name_or_a_yes() {
         let changes = || {
             let reads =
                 |line: &String| line.starts_with("GET") || line.starts_with("POST /db/query");
-            // A hold is renewed any number of times, so only its release counts.
-            let renews =
-                |line: &String| line.starts_with("POST /db/hold") && !line.ends_with("release");
+            // A hold and a staged file are renewed any number of times.
+            let renews = |line: &String| {
+                (line.starts_with("POST /db/hold") && !line.ends_with("release"))
+                    || line.ends_with("token=TOKEN")
+            };
             server.lines().into_iter().filter(|line| !reads(line) && !renews(line)).count()
         };
         let terminal = Terminal::start(&home, &[&words[..], &["--host", &server.address]].concat());

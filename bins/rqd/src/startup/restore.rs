@@ -222,19 +222,7 @@ fn restoring(node: &Node) -> std::path::PathBuf {
 
 /// Removes what an interrupted restore has fetched.
 fn remove_interrupted(node: &Node) {
-    let directory = restoring(node);
-    // Releases up to 0.6.0 used the last two names.
-    let names = [
-        "database",
-        "database.rq.partial",
-        "database.rq.partial.json",
-        "database.partial",
-        "database.partial.json",
-    ];
-    for name in names {
-        drop(fs::remove_file(directory.join(name)));
-    }
-    drop(fs::remove_dir(directory));
+    drop(fs::remove_dir_all(restoring(node)));
 }
 
 /// Restores a point from an archive, unless this node's database already has data.

@@ -58,9 +58,7 @@ pub(super) fn undo(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
             .last()
             .ok_or_else(|| refuse("the outcome of this shell's last write is unknown"))?;
         if args.ids.is_empty() {
-            return Err(refuse(
-                "this shell has no write to undo, or its nodes are older than 0.6.0",
-            ));
+            return Err(refuse("this shell has no write to undo"));
         }
     }
     let is_dry_run = flags.dry_run;

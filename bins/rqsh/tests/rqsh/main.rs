@@ -118,7 +118,9 @@ fn play(seen: &Seen) -> Vec<Step> {
         ),
         "POST /db/query" | "POST /db/request" => answers(ROW),
         "POST /db/execute" => answers(DONE),
-        "GET /readyz" => http_response("200 OK\nServer: rqd/0.1.0", ""),
+        "GET /readyz" => {
+            http_response(concat!("200 OK\nServer: rqd/", env!("CARGO_PKG_VERSION")), "")
+        }
         _ => http_response("404 Not Found", ""),
     }
 }

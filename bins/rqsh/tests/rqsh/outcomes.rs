@@ -84,7 +84,9 @@ fn ddl_does_not_report_the_row_count_that_rqlite_repeats() {
 #[test]
 fn an_error_after_the_commit_is_not_reported_as_a_rollback() {
     let results = r#"{"results":[{},{"error":"too many rows","code":"result_too_large"}]}"#;
-    let server = Server::start(move |_| http_response("200 OK\nServer: rqd/0.1.0", results));
+    let server = Server::start(move |_| {
+        http_response(concat!("200 OK\nServer: rqd/", env!("CARGO_PKG_VERSION")), results)
+    });
     let ended = run(&home(), &[&server.address], "BEGIN; DELETE FROM t; SELECT 1; COMMIT;");
     assert_eq!(ended.code, Some(7), "{ended:?}");
     assert!(ended.stderr.contains("may have been committed"), "{ended:?}");

@@ -1,8 +1,6 @@
-//! Errors that released versions recognize by their text, which therefore must not change.
+//! The text of errors that several parts of a node report.
 
 use std::fmt;
-
-use rq_text::older_releases;
 
 use crate::{error::RELAY_FAILURE, status::REMOVED};
 
@@ -11,14 +9,6 @@ use crate::{error::RELAY_FAILURE, status::REMOVED};
 pub struct RelayFailure<'a> {
     /// The member's node ID.
     pub id: &'a str,
-}
-
-impl RelayFailure<'_> {
-    /// Whether `message` reports such a failure. Needed only for nodes before 0.8, which do not
-    /// send [`RELAY_FAILED`](crate::headers::RELAY_FAILED).
-    pub fn matches(message: &str) -> bool {
-        older_releases::is_relay_failure(message)
-    }
 }
 
 impl fmt::Display for RelayFailure<'_> {
@@ -34,14 +24,6 @@ pub struct Removal<'a> {
     pub time: &'a str,
 }
 
-impl Removal<'_> {
-    /// Whether a line of `/readyz` reports a removal. Needed only for nodes before 0.10, which do
-    /// not send [`REMOVED`](crate::headers::REMOVED).
-    pub fn matches(line: &str) -> bool {
-        older_releases::is_removal(line)
-    }
-}
-
 impl fmt::Display for Removal<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
@@ -53,14 +35,15 @@ impl fmt::Display for Removal<'_> {
     }
 }
 
-/// A node does not know the parameter with this name, perhaps because the client is newer.
+/// A node does not know the parameter with this name, perhaps because the client is newer. Tools
+/// recognize this text, so it must not change.
 #[derive(Clone, Copy, Debug)]
 pub struct UnknownParameter<'a>(pub &'a str);
 
 impl UnknownParameter<'_> {
     /// Whether `message` rejects a parameter of the URL or, in serde's words, a field of the body.
     pub fn matches(message: &str) -> bool {
-        older_releases::is_unknown_parameter(message)
+        message.contains("unknown parameter") || message.contains("unknown field")
     }
 }
 
@@ -77,19 +60,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_message_is_recognized_only_by_its_own_type() {
+    fn unknown_parameters_and_fields_are_recognized() {
         for (message, expected) in [
-            (RelayFailure { id: "2" }.to_string(), [true, false, false]),
-            (Removal { time: "2026-01-01T00:00:00Z" }.to_string(), [false, true, false]),
-            (UnknownParameter("row").to_string(), [false, false, true]),
-            (serde_json::Error::unknown_field("copy", &[]).to_string(), [false, false, true]),
+            (RelayFailure { id: "2" }.to_string(), false),
+            (UnknownParameter("row").to_string(), true),
+            (serde_json::Error::unknown_field("copy", &[]).to_string(), true),
         ] {
-            let found = [
-                RelayFailure::matches(&message),
-                Removal::matches(&message),
-                UnknownParameter::matches(&message),
-            ];
-            assert_eq!(found, expected, "{message}");
+            assert_eq!(UnknownParameter::matches(&message), expected, "{message}");
         }
     }
 }

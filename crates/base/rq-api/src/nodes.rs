@@ -51,27 +51,14 @@ pub struct Condition {
     pub free_bytes: Option<u64>,
 }
 
-/// The codes of the errors of unreachable nodes, by node ID. Releases before 0.8.0 send none.
+/// The codes of the errors of unreachable nodes, by node ID. rqlite sends none.
 pub type ErrorCodes = BTreeMap<String, Vec<String>>;
 
 /// Encodes a list of nodes: an object keyed by id, or an object with a list; sorted by id in both. A node's replication
 /// and disk state is included if given.
-pub fn encode(nodes: &[(Node, Option<Condition>)], version: NodesVersion, pretty: bool) -> Vec<u8> {
-    encode_with_latencies(nodes, &BTreeMap::new(), version, pretty)
-}
-
-/// Like [`encode`], and adds `rtt` and `clock_skew` to each reachable node that has an entry in `latencies`.
-pub fn encode_with_latencies(
-    nodes: &[(Node, Option<Condition>)],
-    latencies: &BTreeMap<String, Latency>,
-    version: NodesVersion,
-    pretty: bool,
-) -> Vec<u8> {
-    encode_with_error_codes(nodes, latencies, &ErrorCodes::new(), version, pretty)
-}
-
-/// Like [`encode_with_latencies`], and adds `error_codes` to each node that appears in `codes`.
-pub fn encode_with_error_codes(
+///
+/// Reachable nodes with an entry in `latencies` get `rtt` and `clock_skew`, and those in `codes` get `error_codes`.
+pub fn encode(
     nodes: &[(Node, Option<Condition>)],
     latencies: &BTreeMap<String, Latency>,
     codes: &ErrorCodes,
@@ -108,19 +95,11 @@ pub fn encode_leader(node: &Node, pretty: bool) -> Vec<u8> {
     json::finish(out, pretty)
 }
 
-/// Decodes a list of nodes, in either form.
+/// Decodes a list of nodes in either form, and the codes of their errors.
 ///
 /// # Errors
 /// The body has neither form.
-pub fn decode(body: &[u8]) -> Result<Vec<Node>, serde_json::Error> {
-    decode_with_error_codes(body).map(|(nodes, _)| nodes)
-}
-
-/// Like [`decode`], and also returns the codes of the errors.
-///
-/// # Errors
-/// The body has neither form.
-pub fn decode_with_error_codes(body: &[u8]) -> Result<(Vec<Node>, ErrorCodes), serde_json::Error> {
+pub fn decode(body: &[u8]) -> Result<(Vec<Node>, ErrorCodes), serde_json::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
     enum List {
@@ -265,6 +244,14 @@ fn write_text(out: &mut Vec<u8>, key: &str, text: &str) {
 mod tests {
     use super::*;
 
+    fn encode_plain(
+        nodes: &[(Node, Option<Condition>)],
+        version: NodesVersion,
+        pretty: bool,
+    ) -> Vec<u8> {
+        encode(nodes, &BTreeMap::new(), &ErrorCodes::new(), version, pretty)
+    }
+
     fn nodes() -> [Node; 2] {
         [
             Node {
@@ -295,19 +282,20 @@ mod tests {
     #[test]
     fn both_forms_are_sorted_and_leave_out_what_is_unknown() {
         let list = nodes().map(|node| (node, None));
-        let encoded = |version| String::from_utf8(encode(&list, version, false)).expect("UTF-8");
+        let encoded =
+            |version| String::from_utf8(encode_plain(&list, version, false)).expect("UTF-8");
         assert_eq!(encoded(NodesVersion::Legacy), format!(r#"{{"a":{A},"b":{B}}}"#));
         assert_eq!(encoded(NodesVersion::Two), format!(r#"{{"nodes":[{A},{B}]}}"#));
         assert_eq!(encode_leader(&nodes()[1], false), A.as_bytes());
-        assert_eq!(encode(&[], NodesVersion::Legacy, true), b"{}");
-        assert_eq!(encode(&[], NodesVersion::Two, false), b"{\"nodes\":[]}");
+        assert_eq!(encode_plain(&[], NodesVersion::Legacy, true), b"{}");
+        assert_eq!(encode_plain(&[], NodesVersion::Two, false), b"{\"nodes\":[]}");
     }
 
     #[test]
     fn latency_is_added_to_reachable_nodes_only() {
         let latencies = ["a", "b"].map(|id| (id.to_owned(), Latency::new(0.16, Some(-1.5)))).into();
         let list = nodes().map(|node| (node, None));
-        let encoded = encode_with_latencies(&list, &latencies, NodesVersion::Two, false);
+        let encoded = encode(&list, &latencies, &ErrorCodes::new(), NodesVersion::Two, false);
         let a = A.replace(r#","warning""#, r#","rtt":0.16,"clock_skew":-1.5,"warning""#);
         assert_eq!(String::from_utf8(encoded).expect("UTF-8"), format!(r#"{{"nodes":[{a},{B}]}}"#));
     }
@@ -318,11 +306,11 @@ mod tests {
         for version in [NodesVersion::Legacy, NodesVersion::Two] {
             let list =
                 nodes().map(|node| (node, Some(Condition { commit_index: 7, free_bytes: None })));
-            let decoded = decode(&encode(&list, version, false)).expect("a list of nodes");
+            let decoded = decode(&encode_plain(&list, version, false)).expect("a list of nodes").0;
             assert_eq!(decoded, [a.clone(), b.clone()]);
         }
         assert_eq!(decode_leader(A.as_bytes()).expect("a node"), a);
-        assert_eq!(decode(b"{}").expect("no nodes"), []);
+        assert_eq!(decode(b"{}").expect("no nodes").0, []);
         for bad in ["", "[]", "{\"nodes\":1}", "{\"a\":{}}", "<html>"] {
             assert!(decode(bad.as_bytes()).is_err(), "{bad}");
         }

@@ -15,7 +15,7 @@ pub struct ShrinkRequest {
     pub max_pages: u32,
     /// A step waits for a running member that lags by this many milliseconds.
     pub max_lag_ms: u64,
-    /// Whether to proceed although a member reports damage. Releases before 0.10.0 reject the key.
+    /// Whether to proceed although a member reports damage.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub force: bool,
 }

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
@@ -11,12 +11,12 @@ use std::{
 use reqwest::{Method, StatusCode, redirect};
 use rq_api::{
     bodies::{MemberId, OpenTransactions, Reaped},
-    messages::Removal,
     nodes::{self, Contact, Node},
     params::{NodesVersion, Params},
     paths,
     results::Received,
     statement,
+    status::Release,
 };
 use rq_security::CertificateFacts;
 use rq_sql::Statement;
@@ -62,6 +62,8 @@ pub struct Client {
     pub(crate) recipient: Option<Arc<Recipient>>,
     /// The IDs that [`Client::take_write_ids`] has not returned yet.
     pub(crate) write_ids: Option<Arc<Mutex<Vec<String>>>>,
+    /// See [`Client::unsupported_release`].
+    pub(crate) unsupported_release: Arc<OnceLock<Release>>,
 }
 
 /// The result of a host's readiness check.
@@ -126,6 +128,7 @@ impl Client {
             relaying_cluster,
             recipient: None,
             write_ids: None,
+            unsupported_release: Arc::default(),
         })
     }
 
@@ -155,6 +158,7 @@ impl Client {
             trace: self.trace,
             headers: self.headers.clone(),
             write_ids: self.write_ids.clone(),
+            unsupported_release: Arc::clone(&self.unsupported_release),
             server_timeout: self.server_timeout,
             ..client
         })
@@ -166,10 +170,14 @@ impl Client {
         Self { write_ids: Some(Arc::default()), ..self }
     }
 
-    /// Returns the IDs under which the history lists the writes since the last call, such as `5012.3`. Nodes before
-    /// 0.6.0 report none.
+    /// Returns the IDs under which the history lists the writes since the last call, such as `5012.3`.
     pub fn take_write_ids(&self) -> Vec<String> {
         self.write_ids.as_ref().map(|ids| std::mem::take(&mut *lock(ids))).unwrap_or_default()
+    }
+
+    /// The release of a node that has responded to this client or its clones, if that release is not supported.
+    pub fn unsupported_release(&self) -> Option<Release> {
+        self.unsupported_release.get().copied()
     }
 
     /// Returns a client that logs each request and its response as one line, without credentials or bodies.
@@ -407,8 +415,7 @@ impl Client {
         let ask = |host: Self| {
             let request = Request::get(&target);
             async move {
-                let (response, (nodes, codes)) =
-                    host.decoded(request, nodes::decode_with_error_codes).await?;
+                let (response, (nodes, codes)) = host.decoded(request, nodes::decode).await?;
                 let cluster = response.headers().get(rq_api::headers::CLUSTER);
                 let cluster = cluster.and_then(|id| id.to_str().ok()).map(str::to_owned);
                 let score = match score_members(&nodes) {
@@ -428,14 +435,8 @@ impl Client {
     /// Whether the host reports that it was removed from its cluster.
     async fn was_removed(&self, timeout: Duration) -> bool {
         let params = Params { timeout: timeout.into(), ..Params::default() };
-        let Ok(mut response) = self.send(Request::get(target(paths::READYZ, &params))).await else {
-            return false;
-        };
-        if response.headers().contains_key(rq_api::headers::REMOVED) {
-            return true;
-        }
-        let body = response.bytes().await.unwrap_or_default();
-        String::from_utf8_lossy(&body).lines().last().is_some_and(Removal::matches)
+        let response = self.send(Request::get(target(paths::READYZ, &params))).await;
+        response.is_ok_and(|response| response.headers().contains_key(rq_api::headers::REMOVED))
     }
 
     /// Returns the leader.
@@ -556,7 +557,7 @@ impl Client {
     }
 
     /// Like [`Self::backup`] for a dump of `params.tables`, but the dump keeps the rowids, and the
-    /// node does not copy its database first. Nodes before 0.9.0 send an ordinary dump.
+    /// node does not copy its database first. rqlite sends an ordinary dump.
     pub async fn extract(&self, params: &Params) -> Result<Response, Error> {
         self.download(format!("{}?extract&{}", paths::BACKUP, params.encode())).await
     }
@@ -585,7 +586,7 @@ impl Client {
     }
 
     /// Like [`Self::load_unless_changed`], and also returns the warnings of the server's integrity
-    /// check. Servers before 0.9.0 send none.
+    /// check. rqlite sends none.
     pub async fn load_with_warnings(
         &self,
         data: Upload,

@@ -63,7 +63,7 @@ pub(crate) async fn exchange(
             matches!(response.status().as_u16(), 301 | 302 | 307 | 308)
         });
         let Some(target) = target else {
-            return Ok(Response {
+            let response = Response {
                 inner: response,
                 read_ahead: None,
                 host: host.clone(),
@@ -75,7 +75,11 @@ pub(crate) async fn exchange(
                 effect: request.effect,
                 silence: client.options.limits.silence,
                 deadline,
-            });
+            };
+            if let Some(release) = response.release().filter(|release| !release.is_supported()) {
+                client.unsupported_release.get_or_init(|| release);
+            }
+            return Ok(response);
         };
         let target = String::from_utf8_lossy(target.as_bytes()).into_owned();
         url = follow(client, &url, &target, is_stream).map_err(|reason| {

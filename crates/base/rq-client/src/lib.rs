@@ -41,6 +41,7 @@ pub use options::{Credentials, Host, Options, TimeLimits, TlsOptions};
 pub use request::{Effect, Request, Upload};
 pub use reqwest::{Method, StatusCode};
 pub use response::Response;
+pub use rq_api::status::Release;
 pub use rq_security::CertificateFacts;
 pub use rq_sql::{Column, Parameter, Statement, Value};
 pub use transaction::{

@@ -8,7 +8,7 @@ use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures_util::future::{Either, select};
 use reqwest::StatusCode;
-use rq_api::{headers, messages::RelayFailure, paths};
+use rq_api::{headers, paths};
 use rq_sync::lock;
 use tokio::{sync::OnceCell, time::timeout};
 
@@ -49,7 +49,7 @@ struct ProbeFailure {
 
 impl Client {
     /// Returns a client for a member that [`Client::nodes`] has listed, given its node ID and its advertised URL. If that
-    /// URL does not lead to the member, this client's host relays the requests. With rqlite and with rq before 0.5.0,
+    /// URL does not lead to the member, this client's host relays the requests. With rqlite,
     /// this is the same as [`Client::for_member`].
     ///
     /// # Errors
@@ -143,14 +143,7 @@ impl Recipient {
                     StatusCode::MISDIRECTED_REQUEST | StatusCode::INTERNAL_SERVER_ERROR
                 );
                 let error = self.error_of(response).await;
-                // Status 503 can come from the member, or from a node that has found the member
-                // unavailable. Before 0.8, only the message distinguishes the two.
-                let is_older_relay = matches!(
-                    &error,
-                    Error::Refused { message, .. } if RelayFailure::matches(message)
-                );
-                let is_other_node =
-                    has_tried_to_relay || has_status_of_other_node || is_older_relay;
+                let is_other_node = has_tried_to_relay || has_status_of_other_node;
                 Err(ProbeFailure { error, may_be_member: !is_other_node })
             }
             Err(error) => Err(ProbeFailure { error, may_be_member: false }),

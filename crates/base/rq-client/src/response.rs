@@ -5,11 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use reqwest::{
     StatusCode,
-    header::{CONTENT_TYPE, HeaderMap},
+    header::{CONTENT_TYPE, HeaderMap, SERVER},
 };
 use rq_api::error::{Code, Outcome, read_header};
 use rq_api::rqlite_messages;
-use rq_api::{abort_notice, headers};
+use rq_api::{abort_notice, headers, status::Release};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{Effect, Error, Host, error::seconds, options::Deadline};
@@ -49,6 +49,11 @@ impl Response {
     /// The headers.
     pub fn headers(&self) -> &HeaderMap {
         self.inner.headers()
+    }
+
+    /// The release of the node that responded; `None` for rqlite, and behind a proxy that hides it.
+    pub fn release(&self) -> Option<Release> {
+        Release::parse(self.headers().get(SERVER)?.to_str().ok()?.strip_prefix("rqd/")?)
     }
 
     /// The warnings in the headers.

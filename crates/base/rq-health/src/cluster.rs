@@ -13,7 +13,6 @@ use serde_json::{Value, json};
 use crate::{
     Impairment, ImpairmentKind, jobs,
     links::Links,
-    older_nodes,
     store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
     warnings::ReportedWarning,
 };
@@ -30,7 +29,7 @@ pub struct Cluster {
 pub struct Member {
     /// Its entry in the cluster's list of nodes.
     pub node: Node,
-    /// The codes of its contact error; `None` if the list comes from a release before 0.8.0.
+    /// The codes of its contact error; `None` if the list comes from rqlite.
     pub error_codes: Option<Vec<String>>,
     /// The status it reports, or why that is unavailable.
     pub state: Result<MemberStatus, String>,
@@ -249,19 +248,6 @@ impl Cluster {
         Some(leader.applied_index.saturating_sub(member.applied_index))
     }
 
-    /// The only voter that can accept writes during an upgrade from 0.2.0 or earlier, because of its SQLite version.
-    pub fn last_old_voter(&self) -> Option<&str> {
-        let voters = self.members.iter().filter(|member| member.node.is_voter);
-        let releases =
-            voters.filter_map(|it| Some((it.node.id.as_str(), it.state.as_ref().ok()?.release)));
-        let (old, new): (Vec<_>, Vec<_>) = releases
-            .partition(|(_, release)| release.is_some_and(|release| release < Release::new(0, 3)));
-        // Version 0.3.0 accepts writes beside older members.
-        let others_wait =
-            !new.is_empty() && new.iter().all(|(_, release)| *release != Some(Release::new(0, 3)));
-        (old.len() == 1 && others_wait).then(|| old[0].0)
-    }
-
     /// The voters without `-auto-backup`, if other voters have it.
     pub fn without_backups(&self) -> Vec<&str> {
         let voters = self.members.iter().filter(|member| member.node.is_voter);
@@ -401,11 +387,8 @@ impl MemberStatus {
             .and_then(|disk| serde_json::from_value(disk.clone()).ok());
         let followed = status.followed_archive;
         let is_failing = archive.error.is_some() || is_foreign(&archive);
-        // The first release has the same version number, but reports no free space.
-        let is_first =
-            !status.build.rq.is_empty() && store.open.is_object() && store.dir_free.is_none();
         Self {
-            version: status.build.name() + if is_first { " (first release)" } else { "" },
+            version: status.build.name(),
             release: Release::parse(&status.build.rq),
             uptime: status.node.uptime,
             term: store.raft.term,
@@ -416,7 +399,7 @@ impl MemberStatus {
                 && (store.raft.term, store.raft.applied_index) == (0, 0),
             database_bytes: store.sqlite3.db_size,
             free_bytes: store.dir_free,
-            disk: disk.unwrap_or_else(|| older_nodes::disk_status(&impairments)),
+            disk: disk.unwrap_or_default(),
             leader_priority: store
                 .other
                 .get("leader_priority")

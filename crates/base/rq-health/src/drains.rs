@@ -7,7 +7,7 @@ use serde::Deserialize as _;
 use crate::{Cluster, Member, Problem, Votes, links::Links};
 
 impl Member {
-    /// The membership that this member reports; `None` for rqlite and releases before 0.7.0.
+    /// The membership that this member reports; `None` for rqlite.
     pub fn membership(&self) -> Option<MembershipStatus> {
         MembershipStatus::deserialize(self.state.as_ref().ok()?.document.get(STATUS_KEY)?).ok()
     }

@@ -4,9 +4,9 @@
 
 use std::fmt;
 
-use rq_api::status::{Release, friendly_bytes};
+use rq_api::status::friendly_bytes;
 
-use crate::{Cluster, MemberStatus};
+use crate::Cluster;
 
 /// The free pages of a cluster's database. All members have the same pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,20 +15,20 @@ pub struct FreePages {
     pub bytes: u64,
     /// The size of all pages.
     pub database_bytes: u64,
-    /// Whether every member that has responded supports `rqctl shrink`.
+    /// Whether the cluster supports `rqctl shrink`, which rqlite does not.
     can_shrink: bool,
 }
 
 impl FreePages {
     /// The figures of the most advanced member that reports them.
     pub fn of(cluster: &Cluster) -> Option<Self> {
-        let states = || cluster.members.iter().filter_map(|member| member.state.as_ref().ok());
-        let reporting = states().filter(|state| state.free_page_bytes().is_some());
+        let states = cluster.members.iter().filter_map(|member| member.state.as_ref().ok());
+        let reporting = states.filter(|state| state.free_page_bytes().is_some());
         let newest = reporting.max_by_key(|state| state.applied_index)?;
         Some(Self {
             bytes: newest.free_page_bytes()?,
             database_bytes: newest.database_bytes,
-            can_shrink: states().all(supports_shrink),
+            can_shrink: !cluster.runs_rqlite(),
         })
     }
 
@@ -45,25 +45,19 @@ impl fmt::Display for FreePages {
     }
 }
 
-fn supports_shrink(state: &MemberStatus) -> bool {
-    state.release >= Some(Release::new(0, 9))
-        && !state.document["setup"]["stay-compatible"].is_string()
-}
-
 #[cfg(test)]
 mod tests {
     use rq_api::nodes::{Contact, Node};
     use serde_json::json;
 
     use super::*;
-    use crate::Member;
+    use crate::{Member, MemberStatus};
 
     /// A member whose pages have 1,000 bytes.
-    fn member(version: &str, compatible: Option<&str>, index: u64, pages: [u64; 2]) -> Member {
+    fn member(version: &str, index: u64, pages: [u64; 2]) -> Member {
         let [free, total] = pages;
         let status = json!({
             "build": { "rq": version },
-            "setup": { "stay-compatible": compatible },
             "store": {
                 "raft": { "applied_index": index },
                 "sqlite3": {
@@ -93,7 +87,7 @@ mod tests {
             ([9_999, 10_000], false),
             ([0, 2], false),
         ] {
-            assert_eq!(is_suggested(vec![member("0.9.0", None, 1, pages)]), expected, "{pages:?}");
+            assert_eq!(is_suggested(vec![member("0.12.0", 1, pages)]), expected, "{pages:?}");
         }
     }
 
@@ -101,12 +95,11 @@ mod tests {
     fn no_shrink_is_suggested_that_a_member_prevents_or_that_is_done() {
         let purged = [80_000, 100_000];
         for (other, expected) in [
-            (member("0.10.0", None, 5, purged), true),
-            (member("0.8.0", None, 5, purged), false),
-            (member("0.9.0", Some("0.8"), 5, purged), false),
-            (member("0.9.0", None, 6, [0, 20_000]), false),
+            (member("0.11.0", 5, purged), true),
+            (member("", 5, purged), false),
+            (member("0.12.0", 6, [0, 20_000]), false),
         ] {
-            assert_eq!(is_suggested(vec![other, member("0.9.0", None, 5, purged)]), expected);
+            assert_eq!(is_suggested(vec![other, member("0.12.0", 5, purged)]), expected);
         }
     }
 }

@@ -77,15 +77,15 @@ impl Impairment {
 
     /// The remedy for a log whose disk does not respond.
     pub const HUNG_LOG_REMEDY: &str = "check the node's disk and the kernel's log (dmesg). The node \
-        continues when the disk responds; otherwise follow: rqctl runbook replace-disk";
+        continues when the disk responds; otherwise follow: rqctl runbook lost-node";
 
     /// Reads a node's impairments from its status.
     pub fn list(store: &Store) -> Vec<Self> {
         let details =
             store.other.get(Self::STATUS_KEY).and_then(|list| Vec::deserialize(list).ok());
-        details.unwrap_or_else(|| {
-            store.impairments.iter().map(|message| Self::of_older_node(message)).collect()
-        })
+        // `status` must not call a node healthy because it cannot read the details.
+        let without_kind = |message: &String| Self { message: message.clone(), ..Self::default() };
+        details.unwrap_or_else(|| store.impairments.iter().map(without_kind).collect())
     }
 
     /// The remedy for a transaction that keeps other writes waiting.

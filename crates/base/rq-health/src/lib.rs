@@ -1,7 +1,7 @@
 //! Judges a cluster by the status of its members. No I/O.
 //!
 //! A node computes the [`Verdict`] for `/status?members`, and the console and `rqctl` show it. `rqctl` calls the same code
-//! for rqlite and for earlier releases. To report a new problem, add it in `problems.rs`.
+//! for rqlite, and where a node's verdict does not apply. To report a new problem, add it in `problems.rs`.
 
 pub mod applications;
 mod blockers;
@@ -16,9 +16,9 @@ pub mod jobs;
 pub mod latency;
 pub mod links;
 pub mod mounts;
-mod older_nodes;
 mod problem;
 mod problems;
+mod releases;
 mod remedies;
 mod settings;
 pub mod store_failures;

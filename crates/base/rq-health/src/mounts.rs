@@ -24,6 +24,9 @@ pub struct Mount {
     pub is_behind: bool,
     /// A problem that it reports.
     pub warning: Option<String>,
+    /// Its release, if the nodes do not support that. It could not start again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unsupported_release: Option<String>,
 }
 
 /// The mounts of the cluster; empty without a leader.
@@ -34,11 +37,8 @@ pub fn list(cluster: &Cluster) -> Vec<Mount> {
 
 pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
     let mounts = list(cluster);
-    // A leader of 0.3.0 lists no applications.
-    let is_covered = !crate::applications::list(cluster).is_empty();
-    let has_standby = mounts.iter().any(|mount| mount.role == "standby");
     let mut problems = Vec::new();
-    for Mount { host, path, role, is_slow, is_behind, warning, .. } in mounts {
+    for Mount { host, path, role, is_slow, is_behind, warning, unsupported_release, .. } in mounts {
         let name = format!("the mount of {path} on {host}");
         if let Some(warning) = warning {
             let advice = "correct the container, then restart the mount: rqctl runbook stuck-mount";
@@ -54,9 +54,10 @@ pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
             problems
                 .push(Problem::new(format!("{name} has not caught up with the cluster"), advice));
         }
-        if role == "active" && !has_standby && !is_covered {
-            let advice = "run the same rqctl mount --exclusive on another host";
-            problems.push(Problem::new(format!("{name} has no standby"), advice));
+        if let Some(release) = unsupported_release {
+            let what = format!("{name} runs rq {release}, which the nodes do not support");
+            let advice = "install the nodes' release of rqctl there, and restart the mount";
+            problems.push(Problem::new(what, advice));
         }
     }
     problems.into_iter().map(|it| it.rated(Check::Health, Severity::Warning)).collect()

@@ -11,9 +11,7 @@ use crate::{
     cluster::{Cluster, Member, Votes},
     drains,
     history::{History, LogPosition},
-    jobs, latency, links, mounts,
-    older_nodes::archive_owner,
-    remedies, settings, unreachable,
+    jobs, latency, links, mounts, releases, remedies, settings, unreachable,
 };
 
 /// How many entries a member may lag before that is reported. Some lag is normal under load.
@@ -49,10 +47,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
         let check = if is_rtt { Check::Latency } else { Check::Clocks };
         Problem::new(&it.problem, &it.advice).rated(check, Severity::Warning)
     }));
-    problems.extend(cluster.last_old_voter().map(|id| {
-        let what = format!("requests wait while node {id} is down, because it is the last voter with the old SQLite");
-        Problem::new(what, "upgrade that node now, without draining it: rqctl manual changelog").rated(Check::Versions, Severity::Warning)
-    }));
+    problems.extend(releases::problems(cluster));
     problems.extend(warnings(cluster));
     problems.extend(minor);
     problems.extend(mounts::problems(cluster));
@@ -91,7 +86,7 @@ fn unready_voter(cluster: &Cluster, member: &Member) -> Option<Problem> {
     ))
 }
 
-/// Reports nodes whose users differ. Nodes without `-auth`, and those of earlier releases, report no digest.
+/// Reports nodes whose users differ. Nodes without `-auth` report no digest.
 fn different_users(cluster: &Cluster) -> Option<Problem> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for member in &cluster.members {
@@ -253,6 +248,15 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
     problems
 }
 
+/// The owner of a foreign archive, if a store's error names one.
+fn archive_owner(impairment: &Impairment) -> Option<&str> {
+    if impairment.kind != ImpairmentKind::StoreFailing {
+        return None;
+    }
+    let (_, rest) = impairment.message.split_once("it is the archive of cluster ")?;
+    rest.split([':', '.']).next()
+}
+
 /// Reports that the leader's archive belongs to another cluster, and how the two compare.
 fn foreign_archive(cluster: &Cluster) -> Option<Problem> {
     let leader = cluster.leader()?.state.as_ref().ok()?;
@@ -322,6 +326,20 @@ mod tests {
     use super::*;
     use crate::cluster::MemberStatus;
 
+    /// The code that a node sends with each part of an error.
+    const CODES: [(&str, &str); 10] = [
+        ("refused", "connection_refused"),
+        ("answers as a node of cluster", "other_cluster"),
+        ("which was recovered from", "successor"),
+        ("from which this cluster", "predecessor"),
+        ("at its last contact", "earlier_refusal"),
+        ("lost entries", "outdated_data"),
+        ("cluster secret", "secret"),
+        ("certificate", "tls"),
+        ("cannot resolve", "dns"),
+        ("answers as node", "other_node"),
+    ];
+
     /// Builds nodes 1 to 3, each with its contact error. Node 1 is the leader if `leads` is set.
     fn cluster(leads: bool, errors: [&str; 3]) -> Cluster {
         let member = |(index, error): (usize, &str)| {
@@ -334,11 +352,12 @@ mod tests {
                 },
                 error => Contact::Failed { error: error.to_owned() },
             };
+            let codes = CODES.iter().filter(|(phrase, _)| error.contains(phrase));
             let (id, address) = ((index + 1).to_string(), format!("db{}:4002", index + 1));
             let node = Node { id, address, is_voter: true, contact, warning: String::new() };
             Member {
                 node,
-                error_codes: None,
+                error_codes: Some(codes.map(|(_, code)| (*code).to_owned()).collect()),
                 state: Ok(MemberStatus { is_ready: true, ..MemberStatus::default() }),
             }
         };

@@ -23,7 +23,7 @@ fn for_kind(impairment: &Impairment) -> &'static str {
         ImpairmentKind::LogHangs => Impairment::HUNG_LOG_REMEDY,
         ImpairmentKind::AwaitsCluster => "check the node's -join and -join-as",
         ImpairmentKind::Excluded | ImpairmentKind::Removed => {
-            "a restart does not help. Move its data directory aside, and let it join: rqctl runbook replace-disk"
+            "a restart does not help. Move its data directory aside, and let it join: rqctl runbook lost-node"
         }
         ImpairmentKind::Stopped => "correct that cause, and restart the node",
         ImpairmentKind::ApplyStalled => {

@@ -13,7 +13,7 @@ const CAUSES: &[(&[PeerErrorKind], &str)] = &[
     (
         &[PeerErrorKind::OutdatedData],
         "a restart does not help, because its data directory is an older or different copy. Move that directory aside, \
-         and start the node with an empty one and -join: rqctl runbook replace-disk",
+         and start the node with an empty one and -join: rqctl runbook lost-node",
     ),
     (
         &[PeerErrorKind::DiskFull],

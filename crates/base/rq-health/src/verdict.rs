@@ -45,9 +45,6 @@ impl Verdict {
             None => format!("the quorum is {}", votes.needed()),
             Some(0) if votes.voters == 1 => "a single node".to_owned(),
             Some(0) => "cannot tolerate another failure".to_owned(),
-            Some(_) if let Some(id) = cluster.last_old_voter() => {
-                format!("node {id} must not fail")
-            }
             Some(spare) => format!("{spare} more may fail"),
         };
         let status = leader.state.as_ref().ok();
@@ -113,7 +110,7 @@ mod tests {
     use jiff::{SignedDuration, Timestamp};
     use rq_api::{
         nodes::{Contact, Node},
-        status::{LOG_WAITS, NOT_APPLIED, WRITES_WAIT, read},
+        status::{NOT_APPLIED, Release, read},
     };
     use serde_json::{Value, json};
 
@@ -160,7 +157,6 @@ mod tests {
             ("log_waits", "runbook full-disk"),
             ("damaged", "rqctl runbook damaged-file"),
             ("wal_held", "end that program's read transaction"),
-            ("apply_stalled", "cannot tolerate"),
             ("apply_stalled", "Writes are refused"),
             ("of_a_later_release", "see its log"),
         ] {
@@ -173,13 +169,12 @@ mod tests {
     }
 
     #[test]
-    fn the_remedy_of_a_new_or_older_node_becomes_the_advice() {
+    fn the_remedy_of_a_node_becomes_the_advice() {
         let remedy = "To skip it: rqctl recover skip 7";
         let message = format!("entry 7{NOT_APPLIED}cause. {remedy}");
         let details = json!([{ "kind": "apply_stalled", "message": message, "remedy": remedy }]);
         let typed = verdict("3", "store.impairment_details", &details);
         assert!(typed.ends_with("cause: to skip it: rqctl recover skip 7"), "{typed}");
-        assert_eq!(verdict("3", "store.impairments", &json!([message])), typed);
     }
 
     #[test]
@@ -188,6 +183,10 @@ mod tests {
         let foreign = json!({ "cluster": "lost", "index": 9, "term": 1 });
         let backup = json!({ "cluster": "lost", "index": 9, "url": "/b/db" });
         let distant = json!({ "members": {}, "warnings": [{ "kind": "rtt", "problem": "far", "advice": "move" }] });
+        let details = "store.impairment_details";
+        let impaired =
+            |kind: &str, blocks: bool| json!([{ "kind": kind, "blocks_writes": blocks }]);
+        let stalled = json!({ "apply": { "state": "cannot_apply", "reason": "stalled" } });
         let holder = json!({ "id": "7", "user": "bob", "node": "2", "age": 9, "holds_lock": true });
         for (changed, path, value, expected) in [
             (
@@ -202,19 +201,17 @@ mod tests {
             ("1", "awaits_restore", json!(true), "Writes are blocked"),
             ("1", "transactions", json!({ "oldest": [holder], "waiting": 1 }), "abort 7"),
             ("1", "transactions", json!({ "oldest": [holder], "waiting": 0 }), "All is well"),
-            ("1", "store.impairments", json!([LOG_WAITS]), "Writes are refused"),
-            ("3", "store.impairments", json!([LOG_WAITS]), "runbook full-disk"),
-            ("23", "store.impairments", json!([LOG_WAITS]), "the quorum is 2"),
-            ("1", "store.impairments", json!([WRITES_WAIT]), "Writes are blocked"),
-            (
-                "1",
-                "store.impairments",
-                json!([rq_api::status::UPGRADE_BLOCKS_WRITES]),
-                "Writes are blocked",
-            ),
-            ("3", "store.impairments", json!([rq_api::status::UPGRADING]), "runbook upgrade"),
-            ("3", "store.impairments", json!([NOT_APPLIED]), "cannot tolerate"),
-            ("3", "store.impairments", json!([NOT_APPLIED]), "Available, with problems"),
+            ("1", "mounts", json!([{ "unsupported_release": "0.3" }]), "runs rq 0.3"),
+            ("2", "build.rq", json!("0.3.0"), "node 2 runs rq 0.3"),
+            ("2", "build.rq", json!(Release::PREVIOUS.to_string()), "All is well"),
+            ("1", details, impaired("log_waits", false), "Writes are refused"),
+            ("3", details, impaired("log_waits", false), "runbook full-disk"),
+            ("23", details, impaired("log_waits", false), "the quorum is 2"),
+            ("1", details, impaired("slow_entry", true), "Writes are blocked"),
+            ("3", details, impaired("upgrading", false), "runbook upgrade"),
+            ("3", details, impaired("apply_stalled", false), "Available, with problems"),
+            ("3", "store.impairments", json!(["only a message"]), "node 3: only a message"),
+            ("3", "store.disk", stalled, "cannot tolerate"),
             ("3", "store.raft.applied_index", json!(3999), "1001 entries behind"),
             ("3", "store.raft.applied_index", json!(4000), "All is well"),
             ("13", "http.warnings", json!(["a"]), "a (on 1, 3)"),

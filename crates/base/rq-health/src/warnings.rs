@@ -1,10 +1,7 @@
 //! The configuration warnings of a node, and their kinds.
-//!
-//! Released tools recognize a kind by phrases in the text, so those must not change.
 
 use std::fmt;
 
-use rq_text::older_releases;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -106,10 +103,7 @@ impl ReportedWarning {
     pub(crate) fn read_all(texts: Vec<String>, other: &Map<String, Value>) -> Vec<Self> {
         let kinds = other.get(KINDS_KEY).and_then(|kinds| Vec::deserialize(kinds).ok());
         let mut kinds = kinds.unwrap_or_default().into_iter();
-        let read = |text: String| Self {
-            kind: kinds.next().unwrap_or_else(|| kind_of_older_node(&text)),
-            text,
-        };
+        let read = |text: String| Self { kind: kinds.next().unwrap_or(WarningKind::Other), text };
         texts.into_iter().map(read).collect()
     }
 
@@ -119,16 +113,6 @@ impl ReportedWarning {
             WarningKind::Certificate => Check::Certificates,
             WarningKind::OpenAddress | WarningKind::Other => Check::Auth,
         }
-    }
-}
-
-fn kind_of_older_node(text: &str) -> WarningKind {
-    if older_releases::is_open_address_warning(text) {
-        WarningKind::OpenAddress
-    } else if older_releases::is_certificate_warning(text) {
-        WarningKind::Certificate
-    } else {
-        WarningKind::Other
     }
 }
 
@@ -149,7 +133,7 @@ mod tests {
             assert_eq!(reported[0].kind, kind);
             let mut other = Map::new();
             let texts = ReportedWarning::write_all(reported.clone(), &mut other);
-            assert_eq!(ReportedWarning::read_all(texts, &Map::new()), reported, "an older node");
+            assert_eq!(ReportedWarning::read_all(texts, &other), reported);
             assert_eq!(
                 ReportedWarning::read_all(vec!["reworded".to_owned()], &other)[0].kind,
                 kind

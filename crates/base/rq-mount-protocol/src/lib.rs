@@ -137,6 +137,9 @@ pub struct Renewal {
     /// The newest writes that this host has seen.
     #[prost(message, optional, boxed, tag = "10")]
     pub known_writes: Option<Box<KnownWrites>>,
+    /// The sender's release if that is not supported, otherwise empty. The node that receives the request sets this.
+    #[prost(string, tag = "11")]
+    pub unsupported_release: String,
 }
 
 /// The pages of a transaction.
@@ -233,7 +236,7 @@ pub struct Leases {
     /// When the latest recorded term began, or 0. The time identifies the term even if its number is reused.
     #[prost(int64, tag = "13")]
     pub term_start_ms: i64,
-    /// The state of the application, for a host that competes for its lease. A leader before 0.5.0 omits this.
+    /// The state of the application, for a host that competes for its lease.
     #[prost(message, optional, boxed, tag = "14")]
     pub briefing: Option<Box<Briefing>>,
 }

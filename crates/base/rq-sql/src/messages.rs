@@ -1,8 +1,15 @@
-//! Messages about statements that released versions recognize by their text, which therefore must not change.
+//! Messages about statements that are hashed or recognized by their text, which therefore must not change.
 
 use std::fmt;
 
 use crate::ErrorKind;
+
+/// Whether the error of a script is from a server that has rolled the whole script back. Only rq does
+/// that, and only rq gives a line number.
+pub fn is_script_rolled_back(message: &str) -> bool {
+    let place = message.strip_prefix("line ").and_then(|rest| rest.split_once(": "));
+    place.is_some_and(|(line, _)| line.parse::<usize>().is_ok())
+}
 
 /// The refusal of a statement, for this reason. The text begins like SQLite's own refusals.
 #[derive(Clone, Copy, Debug)]

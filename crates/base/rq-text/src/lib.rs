@@ -5,7 +5,6 @@
 //! - [`duration`] parses and prints durations in Go's notation.
 //! - [`size`] parses sizes with units.
 //! - [`peer`] and [`recover`] define what nodes report about peers and failing entries.
-//! - [`older_releases`] recognizes the errors that earlier releases sent without a code.
 //! - [`expand()`] replaces references to environment variables.
 //! - [`without_credentials`] redacts secrets before text is logged or displayed.
 
@@ -13,7 +12,6 @@ mod credentials;
 pub mod duration;
 mod expand;
 pub mod json;
-pub mod older_releases;
 pub mod peer;
 pub mod recover;
 pub mod size;

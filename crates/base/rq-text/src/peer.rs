@@ -1,8 +1,7 @@
 //! Why a node cannot work with a peer.
 //!
 //! A [`PeerFailure`] reaches other nodes and the tools as a text and the codes of its kinds.
-//! Releases before 0.8.0 send no codes, and recognize a kind by phrases in the text. Those phrases
-//! must therefore not change, and they are matched only if the codes are missing.
+//! rqlite sends no codes, so a few kinds are recognized by its phrases.
 
 /// An error's text for people, and its kinds for programs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error)]
@@ -20,12 +19,12 @@ impl PeerFailure {
         Self { text: text.into(), kinds: kinds.to_vec() }
     }
 
-    /// Reads what a peer has sent. `codes` is `None` for a release before 0.8.0. Unknown codes,
+    /// Reads what a peer has sent. `codes` is `None` for rqlite. Unknown codes,
     /// which a later release may send, are ignored.
     pub fn received(text: String, codes: Option<&[String]>) -> Self {
         let kinds = CODES.iter().filter(|(kind, code)| match codes {
             Some(codes) => codes.iter().any(|received| received == code),
-            None => kind.is_in(&text),
+            None => kind.is_in_rqlite_message(&text),
         });
         Self { kinds: kinds.map(|(kind, _)| *kind).collect(), text }
     }
@@ -224,6 +223,20 @@ pub enum PeerErrorKind {
     ConnectionRefused,
 }
 
+impl PeerErrorKind {
+    /// Whether rqlite's `message` reports an error of this kind.
+    fn is_in_rqlite_message(self, message: &str) -> bool {
+        let phrases: &[&str] = match self {
+            Self::NotOpen => &["not open"],
+            Self::Overloaded => &["too many"],
+            Self::Tls => &["certificate", "TLS"],
+            Self::ConnectionRefused => &["refused"],
+            _ => &[],
+        };
+        phrases.iter().any(|phrase| message.contains(phrase))
+    }
+}
+
 /// The code of each kind. These appear in `/nodes`, so they never change.
 const CODES: &[(PeerErrorKind, &str)] = &[
     (PeerErrorKind::OutdatedData, "outdated_data"),
@@ -263,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn each_error_is_recognized_as_its_kinds_and_no_other() {
+    fn each_error_arrives_with_its_kinds() {
         let (address, name, cluster) = ("db1:4002", "1", "9");
         let cases: &[(PeerError<'_>, &[Kind])] = &[
             (PeerError::LostEntries, &[Kind::OutdatedData]),
@@ -279,11 +292,11 @@ mod tests {
             (PeerError::Predecessor { address, cluster }, &[Kind::OtherCluster, Kind::Predecessor]),
             (
                 PeerError::EarlierRefusal { error: "Connection refused", refusal: "a reason" },
-                &[Kind::EarlierRefusal, Kind::ConnectionRefused],
+                &[Kind::EarlierRefusal],
             ),
             (PeerError::Starting, &[Kind::Starting]),
-            (PeerError::Rejected("it requires TLS"), &[Kind::Rejected, Kind::Tls]),
-            (PeerError::ProtocolVersion, &[Kind::Version, Kind::ForeignProtocol]),
+            (PeerError::Rejected("it requires TLS"), &[Kind::Rejected]),
+            (PeerError::ProtocolVersion, &[Kind::Version]),
             (PeerError::ServesHttp, &[Kind::ForeignProtocol]),
             (PeerError::ForeignProtocol, &[Kind::ForeignProtocol]),
             (PeerError::SecretRequired, &[Kind::Secret]),
@@ -299,11 +312,8 @@ mod tests {
         for (error, expected) in cases {
             let message = error.to_string();
             let sent = PeerFailure::from(*error);
-            assert_eq!(sent.kinds[0], expected[0], "{message}");
+            assert_eq!(sent.kinds, *expected, "{message}");
             assert_eq!(PeerFailure::received(message.clone(), Some(&sent.codes())), sent);
-            for kind in cases.iter().flat_map(|(_, kinds)| *kinds) {
-                assert_eq!(kind.is_in(&message), expected.contains(kind), "{kind:?}: {message}");
-            }
         }
     }
 }

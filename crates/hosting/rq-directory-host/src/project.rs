@@ -87,12 +87,6 @@ impl HostedProject {
         if session.nodes.is_none() {
             return Ok(());
         }
-        if wanted.current == 0 {
-            return Err(Error::new(
-                ErrorKind::Incompatible,
-                "--compose needs rq 0.5.0 or later on all nodes",
-            ));
-        }
         if let Some(revision) = self.host.prepare_for(wanted).map_err(error)?
             && let Some(record) = poll(&mut self.preparation, session, &self.name, revision)
         {

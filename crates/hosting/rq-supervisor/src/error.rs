@@ -69,10 +69,9 @@ impl From<rq_client::Error> for Error {
                 ErrorKind::Unauthorized,
                 " (a mount needs the permission \"mount\", and a directory \"app:NAME\")",
             ),
-            E::Refused { status: 404, .. } => (
-                ErrorKind::Incompatible,
-                "; a mount needs rq 0.3.0 or later, and a directory 0.4.0",
-            ),
+            E::Refused { status: 404, .. } => {
+                (ErrorKind::Incompatible, "; the server supports neither mounts nor directories")
+            }
             E::Refused { status: 413, .. } => {
                 (ErrorKind::Refused, "; raise -limit-body-bytes, or the limit of the proxy")
             }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use rq_api::nodes::Contact;
-use rq_client::{Client, Host};
+use rq_client::{Client, Host, Response};
 use rq_health::links::Links;
 pub use rq_health::{Cluster, Member, MemberStatus, Votes, applications};
 use rq_terminal::{
@@ -22,7 +22,7 @@ const LONG_WRITE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Lists the members and requests the status of each.
 ///
 /// # Errors
-/// No host responds.
+/// No host responds, or a node runs an unsupported release.
 #[crate::boxed(?Send)]
 pub async fn survey(client: &Client) -> Result<Cluster, Failure> {
     Cluster::survey(client).await
@@ -88,7 +88,30 @@ async fn is_host_removed(client: &Client) -> bool {
 
 /// Like [`list_current`], with the status of each member.
 pub(crate) async fn survey_current(client: &Client) -> Result<Cluster, Failure> {
-    Ok(with_states(list_current(client).await?, client).await)
+    require_supported(with_states(list_current(client).await?, client).await, client)
+}
+
+/// Refuses the response of a node of an unsupported release, for commands that survey no cluster.
+///
+/// # Errors
+/// The release is not supported.
+pub fn require_supported_node(response: &Response) -> Result<(), Failure> {
+    let mismatch = response.release().and_then(|release| release.node_mismatch("the node"));
+    mismatch.map_or(Ok(()), |message| Err(Failure::new(Exit::Incompatible, message)))
+}
+
+/// Refuses a cluster with a node of an unsupported release. Such a node may ignore what a command
+/// relies on, such as the hold of a restore.
+fn require_supported(cluster: Cluster, client: &Client) -> Result<Cluster, Failure> {
+    let of_member = cluster
+        .unsupported_members()
+        .find_map(|(id, release)| release.node_mismatch(&format!("node {id}")));
+
+    // A node names its release in every response, even if its status is unavailable.
+    match of_member.or_else(|| client.unsupported_release()?.node_mismatch("a node")) {
+        Some(message) => Err(Failure::new(Exit::Incompatible, message)),
+        None => Ok(cluster),
+    }
 }
 
 async fn with_states(mut cluster: Cluster, client: &Client) -> Cluster {
@@ -148,8 +171,14 @@ pub(crate) trait ClusterRequests: Sized {
     /// Lists the members and requests the status of each.
     ///
     /// # Errors
-    /// No host responds.
+    /// No host responds, or a node runs an unsupported release.
     async fn survey(client: &Client) -> Result<Self, Failure>;
+
+    /// Like [`Self::survey`], for the commands that an upgrade from any release begins with.
+    ///
+    /// # Errors
+    /// No host responds.
+    async fn survey_any_release(client: &Client) -> Result<Self, Failure>;
 
     /// Finds a member by node ID.
     ///
@@ -184,6 +213,10 @@ impl ClusterRequests for Cluster {
     }
 
     async fn survey(client: &Client) -> Result<Self, Failure> {
+        require_supported(Self::survey_any_release(client).await?, client)
+    }
+
+    async fn survey_any_release(client: &Client) -> Result<Self, Failure> {
         Ok(with_states(Self::list(client).await?, client).await)
     }
 

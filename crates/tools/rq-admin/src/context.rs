@@ -107,7 +107,8 @@ impl Context {
     }
 
     /// Runs a command. If that takes long while a long write runs, says so, also in a failure that
-    /// the write may have caused. Also says when a long wait is for a cluster without a leader.
+    /// the write may have caused. Also says when a long wait is for a cluster without a leader,
+    /// and when a node runs an unsupported release.
     ///
     /// # Errors
     /// The command fails.
@@ -137,6 +138,16 @@ impl Context {
             never = Box::pin(reporting) => match never {},
             never = Box::pin(watching) => match never {},
         };
+
+        // A command that surveys the cluster has refused such a node. Any other must at least say so.
+        let release = self.used_client.get().and_then(Client::unsupported_release);
+        if let Some(release) = release
+            && let Some(mismatch) = release.node_mismatch("a node")
+            && !result.as_ref().is_err_and(|it| it.message.contains(&release.advice_for_node()))
+        {
+            self.say(&format!("Note: {mismatch}"));
+        }
+
         result.map_err(|mut failure| {
             let may_be_blocked =
                 matches!(failure.exit, Exit::NotReady | Exit::OutcomeUnknown | Exit::TimedOut);

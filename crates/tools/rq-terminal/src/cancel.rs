@@ -43,7 +43,7 @@ pub async fn own_write(client: &Client) {
                 continue;
             }
             Err(Error::Refused { status: 409 | 503, message, .. }) => return say(&message),
-            Err(Error::Refused { .. }) => "that needs rq 0.8.0 or later".to_owned(),
+            Err(Error::Refused { .. }) => "the server does not support that".to_owned(),
             Err(Error::Unauthorized { .. }) => {
                 "that needs the permissions query, status and leader-ops".to_owned()
             }

@@ -95,7 +95,6 @@ pub(super) fn check(body: &str) -> Result<(), RequestFailure> {
     let (code, message) = errors.next().unwrap_or(("OUTCOME_UNKNOWN", "invalid response"));
     let (outcome, exit) = match code {
         "OUTCOME_UNKNOWN" => (Outcome::Unknown, Exit::OutcomeUnknown),
-        "UPGRADE_REQUIRED" => (Outcome::Refused, Exit::Incompatible),
         "SQLITE_BUSY" => (Outcome::Refused, Exit::NotReady),
         _ if code.starts_with("SQL") || code.starts_with("ARGS") => (Outcome::SqlError, Exit::Sql),
         _ => (Outcome::Refused, Exit::NotReady),

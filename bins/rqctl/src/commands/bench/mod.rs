@@ -89,7 +89,7 @@ async fn check_hrana(client: &Client) -> Result<(), Failure> {
     let response = client.send(Request::get("/v3")).await?;
     if response.status() == StatusCode::NOT_FOUND {
         let message = format!(
-            "{} runs rqlite or an older rq, which has neither Hrana nor interactive transactions; --transaction sends \
+            "{} runs rqlite, which has neither Hrana nor interactive transactions; --transaction sends \
              each script as one atomic request to /db/*",
             response.host()
         );

@@ -38,7 +38,7 @@ pub enum TransactionError {
     /// COMMIT was sent, and may have succeeded. Check the data before running the transaction again.
     #[error("{0}")]
     OutcomeUnknown(String),
-    /// The server is rqlite, an older rq, or part of a cluster that is still being upgraded.
+    /// The server is rqlite, or an unsupported release of rq.
     #[error("{0}")]
     Unsupported(String),
 }

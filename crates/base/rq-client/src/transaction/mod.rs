@@ -82,7 +82,7 @@ pub enum TransactionMode {
     /// Never: its writes fail.
     ReadOnly,
     /// Only to commit, so that other transactions run meanwhile. Any call then fails with
-    /// [`TransactionError::Conflict`] if one of its earlier results has changed. Needs rq 0.7.0.
+    /// [`TransactionError::Conflict`] if one of its earlier results has changed.
     Concurrent,
 }
 
@@ -131,16 +131,13 @@ impl Client {
         let body = hrana::pipeline(None, &statements, false)?;
         let reply = send(&client, body, statements.len()).await.map_err(|error| match error {
             Error::Refused { host, status: 404, .. } => TransactionError::Unsupported(format!(
-                "{host} does not support interactive transactions; it runs rqlite or an older rq"
+                "{host} does not support interactive transactions; it runs rqlite, or an unsupported release of rq"
             )),
             other => TransactionError::of_request(other, false),
         })?;
         let transaction =
             Transaction { client, baton: reply.baton, state: State::Open, mode: options.mode };
         match reply.error {
-            Some(TransactionError::Statement { code, message }) if code == "UPGRADE_REQUIRED" => {
-                Err(TransactionError::Unsupported(message))
-            }
             Some(error) => Err(error),
             None if reply.is_open && transaction.baton.is_some() => Ok(transaction),
             None => Err(TransactionError::ended("the server did not keep the transaction open")),

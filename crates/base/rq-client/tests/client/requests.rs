@@ -386,7 +386,7 @@ async fn the_member_list_comes_from_the_best_informed_host() {
         let body = format!(r#"{{"nodes":[{0},{0},{0}]}}"#, member(3, false));
         Server::start(move |seen| match seen.line.starts_with("GET /readyz") {
             true => http_response(
-                "503 Service Unavailable",
+                "503 Service Unavailable\nX-Rq-Removed: 1",
                 "[+]node ok\n[+]leader ok\n[+]store not ready: removed from the cluster at noon",
             ),
             false => http_response("200 OK", &body),
@@ -456,12 +456,6 @@ fn addresses_are_parsed_and_passwords_are_not_shown() {
 #[tokio::test]
 async fn a_node_that_cannot_relay_is_not_taken_for_the_member() {
     assert_no_write_follows("503 Service Unavailable\nX-Rq-Relay-Failed: 1", "any text").await;
-}
-
-#[tokio::test]
-async fn an_older_node_that_cannot_relay_is_recognized_by_its_message() {
-    let message = r#"cannot relay to node "7": shutting down"#;
-    assert_no_write_follows("503 Service Unavailable", message).await;
 }
 
 /// Checks that a member's write is not sent to an address that gives this response to the probe.

@@ -61,8 +61,7 @@ async fn nothing_is_sent_after_the_session_is_lost() {
 
 #[tokio::test]
 async fn a_server_without_transactions_is_recognized() {
-    for steps in [http_response("404 Not Found", ""), reply(None, "UPGRADE_REQUIRED")] {
-        let error = cluster("BEGIN IMMEDIATE", steps).0.transaction().await.unwrap_err();
-        assert!(matches!(error, TransactionError::Unsupported(_)), "{error}");
-    }
+    let steps = http_response("404 Not Found", "");
+    let error = cluster("BEGIN IMMEDIATE", steps).0.transaction().await.unwrap_err();
+    assert!(matches!(error, TransactionError::Unsupported(_)), "{error}");
 }

@@ -124,7 +124,7 @@ pub struct Description {
     /// A warning that the size limits together exceed what the nodes can hold.
     #[prost(string, optional, tag = "5")]
     pub warning: Option<String>,
-    /// The local patterns; `None` from a leader before 0.5.0.
+    /// The local patterns.
     #[prost(message, optional, tag = "6")]
     pub local: Option<LocalPatterns>,
     /// The revision of the deployment; 0 for none.

@@ -76,7 +76,7 @@ pub struct HostPreparation {
     /// [`ProjectReport::candidate_fault`]; `None` until the host has checked the candidate.
     #[prost(string, optional, tag = "3")]
     pub fault: Option<String>,
-    /// [`ProjectReport::can_separate_data`]; false from a leader of 0.5.0.
+    /// [`ProjectReport::can_separate_data`].
     #[prost(bool, tag = "4")]
     pub can_separate_data: bool,
 }

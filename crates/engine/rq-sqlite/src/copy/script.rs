@@ -448,7 +448,7 @@ mod tests {
             message: message.to_owned(),
             excerpt: "INSERT".to_owned(),
         };
-        assert!(rq_text::older_releases::is_script_rolled_back(&error.to_string()));
-        assert!(!rq_text::older_releases::is_script_rolled_back(message));
+        assert!(rq_sql::messages::is_script_rolled_back(&error.to_string()));
+        assert!(!rq_sql::messages::is_script_rolled_back(message));
     }
 }

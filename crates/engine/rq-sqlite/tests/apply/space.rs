@@ -5,7 +5,6 @@ use rq_sqlite::{
     ApplyError, CancelFlag, DryRunError, EntryRequest, GroupVerdict, LocalKind, Maintenance,
     PageReadError, RULES_9, RequestOutcome, SessionState, SpaceLimit, TransactionStep, Transcript,
 };
-use rq_text::older_releases::is_space_limit;
 
 use crate::harness::{Engine, Item, UNLIMITED, Work, execute, transaction};
 
@@ -53,6 +52,11 @@ impl Replicas {
     fn run(&mut self, request: EntryRequest) -> String {
         summary(&self.apply(Work::Batch(vec![request])))
     }
+}
+
+/// Whether a message reports that a request is too large for the disk.
+pub(crate) fn is_space_limit(message: &str) -> bool {
+    message.contains("database or disk is full: the request would write more than ")
 }
 
 /// A word for each statement, and a bar between requests.

@@ -98,7 +98,6 @@ impl Creation<'_> {
         let (context, args, remote) = (self.context, self.args, &self.remote);
         // Discarding a copy that does not exist checks the permission, before the project is stopped.
         remote.administer(AdminAction::Discard(0)).await?;
-        rollout::check_versions(remote).await?;
         let (adoption, imports) = Adoption::plan(context, args, &original.path)?;
         self.project = Some(adoption.deployment.project.clone());
         let listing = format!("{}\n{}", imports.describe(Some(&original.path)), adoption.notes());

@@ -128,7 +128,7 @@ fn active_folder(name: &str, active_host: Option<String>) -> Result<PathBuf, Fai
     })
 }
 
-/// A host of 0.5.0 does not mount the data directory, so imported data would not reach the cluster.
+/// Checks that the data directory is mounted, because imported data would otherwise not reach the cluster.
 fn running_instance(current: Deployment, name: &str, folder: &Path) -> Result<Instance, Failure> {
     let running = Instance::hosted(current, name, folder);
     let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
@@ -136,7 +136,7 @@ fn running_instance(current: Deployment, name: &str, folder: &Path) -> Result<In
         && device(&running.data_directory()) != device(folder)
     {
         let message = format!(
-            "{} is not mounted; if this host still runs rq 0.5.0, restart its service",
+            "{} is not mounted; restart this host's service with the nodes' release of rqctl",
             running.data_directory().display()
         );
         return Err(Failure::new(Exit::Incompatible, message));

@@ -31,10 +31,9 @@ pub(crate) async fn run(context: &Context, name: Option<&str>) -> Result<(), Fai
     if let Some(name) = name {
         let reasons = applications.iter().filter(|it| !it.reason.is_empty());
         text.extend(reasons.map(|it| format!("\nThe last run ended because {}\n", it.reason)));
-        if let Some(patterns) = Box::pin(local_patterns(context, name)).await? {
-            text.push_str(&format!("\nLocal patterns: {}\n", describe_patterns(&patterns)));
-            data["local_patterns"] = patterns.into();
-        }
+        let patterns = Box::pin(local_patterns(context, name)).await?;
+        text.push_str(&format!("\nLocal patterns: {}\n", describe_patterns(&patterns)));
+        data["local_patterns"] = patterns.into();
         let paths = Box::pin(largest_paths(context, name)).await?;
         data["largest_paths"] =
             paths.iter().map(|(path, bytes)| json!({ "path": path, "bytes": bytes })).collect();

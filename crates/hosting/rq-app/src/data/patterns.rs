@@ -10,12 +10,9 @@ use serde_json::json;
 
 use super::remote::Remote;
 
-/// The local patterns of a directory; `None` if the leader is too old to report them.
-pub(crate) async fn local_patterns(
-    context: &Context,
-    name: &str,
-) -> Result<Option<Vec<String>>, Failure> {
-    Ok(Remote::new(context, name)?.existing().await?.local.map(|local| local.patterns))
+/// The local patterns of a directory.
+pub(crate) async fn local_patterns(context: &Context, name: &str) -> Result<Vec<String>, Failure> {
+    Ok(Remote::new(context, name)?.existing().await?.local.unwrap_or_default().patterns)
 }
 
 /// Patterns as text for messages.
@@ -32,10 +29,7 @@ pub(super) async fn set_local(
 ) -> Result<(), Failure> {
     let remote = Remote::new(context, name)?;
     let current = remote.existing().await?;
-    let Some(before) = current.local.map(|local| local.patterns) else {
-        let message = "changing the local patterns needs rq 0.5.0 or later; upgrade the nodes";
-        return Err(Failure::new(Exit::Incompatible, message));
-    };
+    let before = current.local.unwrap_or_default().patterns;
     let data = json!({ "name": name, "local_patterns": patterns });
     if before == patterns {
         return context.done(&format!("{name} already has these local patterns"), name, data);

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, time::Duration};
 
-use rq_admin::Context;
+use rq_admin::{Context, cluster::require_supported_node};
 use rq_client::{Client, Effect, Request};
 use rq_mount_protocol::{
     Message as _,
@@ -57,12 +57,11 @@ impl<'a> Remote<'a> {
         let body = loop {
             let failure = match self.send(&call).await {
                 Ok(body) => break body,
-                Err(error) => Failure::from(error),
+                Err(failure) => failure,
             };
             let (exit, advice) = match failure.exit {
-                Exit::NotFound => {
-                    (Exit::Incompatible, "; rqctl app needs rq 0.4.0 or later on the nodes")
-                }
+                Exit::NotFound => (Exit::Incompatible, "; the server does not store directories"),
+                Exit::Incompatible => return Err(failure),
                 Exit::Unauthorized => (failure.exit, "; this command needs the permission app"),
                 Exit::Unreachable if !self.has_responded.get() => return Err(failure),
                 _ if Instant::now() < deadline => {
@@ -93,14 +92,16 @@ impl<'a> Remote<'a> {
         }
     }
 
-    async fn send(&self, call: &DirectoryCall) -> Result<Vec<u8>, rq_client::Error> {
+    async fn send(&self, call: &DirectoryCall) -> Result<Vec<u8>, Failure> {
         // Like a read, every call may be repeated on another node.
         let request = Request {
             effect: Effect::Read,
             patience: Some(RESPONSE_TIMEOUT),
             ..Request::post(format!("{PATH_PREFIX}{}", self.name), call.encode_to_vec().into())
         };
-        self.client.send(request).await?.accept().await?.bytes().await
+        let response = self.client.send(request).await?;
+        require_supported_node(&response)?;
+        Ok(response.accept().await?.bytes().await?)
     }
 
     pub(super) async fn administer(

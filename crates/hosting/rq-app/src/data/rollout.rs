@@ -9,7 +9,6 @@ use rq_admin::{
         survey,
     },
 };
-use rq_api::status::Release;
 use rq_compose::{DataLayout, Deployment};
 use rq_mount_protocol::directory::{
     AdminAction, DeploymentRecord, Description, DirectoryOutcome, HostPreparation, Operation,
@@ -61,30 +60,8 @@ pub(super) async fn current(
     Deployment::decode(&record.document).map(|deployment| (record, deployment))
 }
 
-/// An older leader would store a project without its deployment, and let any command run on its data.
-pub(super) async fn check_versions(remote: &Remote<'_>) -> Result<(), Failure> {
-    for member in survey(&remote.client).await?.members {
-        let (exit, problem) = match &member.state {
-            Ok(state) if state.release == Some(Release::new(0, 4)) => {
-                (Exit::Incompatible, "runs 0.4; finish the upgrade".to_owned())
-            }
-            Ok(_) => continue,
-            Err(cause) => {
-                (Exit::NotReady, format!("cannot be checked ({cause}); see rqctl status"))
-            }
-        };
-        return Err(Failure::new(
-            exit,
-            format!(
-                "a Compose project needs rq 0.5.0 or later on all nodes, but node {} {problem}",
-                member.node.id
-            ),
-        ));
-    }
-    Ok(())
-}
-
-/// Checks that no connected host would put the volumes back into the folder.
+/// Checks that no connected host would put the volumes back into the folder. A host of any release
+/// may still be running, because it keeps its lease.
 pub(super) async fn check_hosts_can_separate(
     remote: &Remote<'_>,
     current: &DeploymentRecord,
@@ -102,7 +79,7 @@ pub(super) async fn check_hosts_can_separate(
     Err(Failure::new(
         Exit::Incompatible,
         format!(
-            "nothing was moved, because the host {host} or the leader runs rq 0.5.0; upgrade and restart all hosts and nodes first"
+            "nothing was moved, because the host {host} runs an unsupported release; upgrade and restart it first"
         ),
     ))
 }
@@ -159,12 +136,6 @@ pub(super) async fn prepare_restore(
         deployment.succeed(&current(remote).await?.1);
         let record = record(&deployment)?;
         return await_host(context, remote, &record, Hosts::All).await.map(|()| Some(record));
-    }
-    // A recovery must not wait for a lost node.
-    if let Some(failure) =
-        check_versions(remote).await.err().filter(|failure| failure.exit == Exit::Incompatible)
-    {
-        return Err(failure);
     }
     record(&deployment).map(Some)
 }

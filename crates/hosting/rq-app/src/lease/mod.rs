@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rq_admin::{
     Context,
-    cluster::{applications, survey},
+    cluster::{applications, require_supported_node, survey},
 };
 use rq_client::{Client, Request};
 use rq_mount_protocol::{ApplicationState, ApplicationStatus, Control};
@@ -33,14 +33,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// What the leader reports of an application.
 struct LeaseView {
     term: u64,
-    /// The `id` and the `host` of the active host; null if there is none, or if a leader of 0.3.0 does not know it yet.
+    /// The `id` and the `host` of the active host; null if there is none.
     active: Value,
     /// The state of the application, if the leader reports one.
     state: Option<ApplicationState>,
     /// Why the application does not work, and why its last run ended.
     cause: String,
     reason: String,
-    /// The time of the last grant, unless a leader of 0.3.0 has dropped it.
+    /// The time of the last grant.
     granted_ms: Option<i64>,
 }
 
@@ -145,13 +145,12 @@ async fn request_run(
     deadline: Instant,
 ) -> Result<LeaseView, Failure> {
     let mut former: Option<LeaseView> = None;
-    // A leader of 0.3.0 does not store a handover, so the request is repeated in each term.
     let (mut term, mut term_start, mut is_accepted) = (0, Instant::now(), false);
     while Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
         let Ok(Some(view)) = observe(client, name).await else { continue };
         if view.term != term {
-            (term, term_start, is_accepted) = (view.term, Instant::now(), false);
+            (term, term_start) = (view.term, Instant::now());
         }
         let is_settled = term_start.elapsed() > RECONNECT_TIME;
         let is_stopping = view.state == Some(ApplicationState::Stopping);
@@ -207,8 +206,6 @@ async fn await_health(
     let mut cause = String::new();
     while Instant::now() < deadline {
         match observe(client, name).await {
-            // A leader of 0.3.0 reports no state.
-            Ok(Some(view)) if view.state.is_none() => return Ok(()),
             Ok(Some(view)) if view.has_other_grant_than(run) => return Err(failed_start(&view)),
             Ok(Some(view)) if view.state == Some(ApplicationState::Running) => {
                 if last_trouble.elapsed() >= STEADY_TIME {
@@ -355,7 +352,9 @@ fn subject(name: Option<&str>) -> &str {
 /// Reads the leader's status; `None` without a leader.
 async fn observe(client: &Client, name: Option<&str>) -> Result<Option<LeaseView>, Failure> {
     let request = Request::get(format!("{}?members&timeout=2s", rq_api::paths::STATUS));
-    let body = client.send(request).await?.accept().await?.bytes().await?;
+    let response = client.send(request).await?;
+    require_supported_node(&response)?;
+    let body = response.accept().await?.bytes().await?;
     let status: Value = serde_json::from_slice(&body).unwrap_or_default();
     let members = status["members"].as_object().into_iter().flatten().map(|(_, it)| &it["status"]);
     let leaders = members.filter(|it| it["store"]["raft"]["state"] == "Leader");

@@ -94,7 +94,7 @@ pub(super) async fn enable(context: &Context, args: AppRun) -> Result<(), Failur
     let (role, sentence) = match role {
         Role::Active => ("active", format!("{name} is active on this host")),
         Role::Standby(detail) => ("standby", format!("This host is standing by; {name} {detail}")),
-        Role::Faulty(fault) if rq_text::older_releases::is_still_pulling(&fault) => {
+        Role::Faulty(fault) if rq_compose::host::is_still_pulling(&fault) => {
             ("preparing", format!("This host will stand by for {name}, but {fault}"))
         }
         Role::Faulty(fault) => {

@@ -40,6 +40,7 @@ use rq_supervisor::{
 };
 use rq_terminal::failure::{Exit, Failure};
 
+pub use self::pulling::is_still_pulling;
 pub use self::reports::{DeploymentSummary, HostSettings, Revisions, RunReport};
 use self::reports::{
     NO_VARIABLES, READINESS, RUN_REPORT, Readiness, SETTINGS, STARTED, WANTED, deployment_file,

@@ -2,6 +2,14 @@
 
 use std::fmt;
 
+/// The start of the fault. The protocol of hosts has no codes for faults.
+const PREFIX: &str = "it is still pulling";
+
+/// Whether a host's fault is only that it is pulling an image.
+pub fn is_still_pulling(fault: &str) -> bool {
+    fault.starts_with(PREFIX)
+}
+
 /// A host cannot take over until it has pulled an image.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StillPulling<'a> {
@@ -10,18 +18,16 @@ pub(super) struct StillPulling<'a> {
 
 impl fmt::Display for StillPulling<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "it is still pulling {}", self.tag)
+        write!(f, "{PREFIX} {}", self.tag)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use rq_text::older_releases::is_still_pulling;
-
     use super::*;
 
     #[test]
-    fn a_running_pull_keeps_its_released_phrase() {
+    fn a_running_pull_is_recognized() {
         assert!(is_still_pulling(&StillPulling { tag: "nginx" }.to_string()));
         assert!(!is_still_pulling("nginx cannot be pulled"));
     }

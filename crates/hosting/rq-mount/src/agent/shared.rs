@@ -147,7 +147,6 @@ impl Shared {
         }
         state.last_sent = sent;
         state.cached_writes.take_if(|it| it.are_missing && !leases.lacks_known_writes);
-        // A node of 0.3.0 omits the time.
         state.decision_ms = state.decision_ms.max(leases.decision_ms);
         state.term_start_ms = leases.term_start_ms;
         state.last_contact = clock::now();

@@ -10,7 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use rq_client::{Client, Credentials, Effect, Host, Options, Request, Response};
+use rq_client::{Client, Credentials, Effect, Host, Options, Release, Request, Response};
 use rq_sync::lock;
 use tokio::{
     task::{JoinHandle, spawn_blocking},
@@ -120,6 +120,13 @@ impl Connections {
         };
         let client = client.map_or_else(connect, Ok)?;
         let response = Box::pin(client.send(request)).await.inspect_err(|_| self.reset(host))?;
+
+        // A newer node decides itself whether it serves this host, but an older one cannot.
+        let older = response.release().filter(|release| *release < Release::PREVIOUS);
+        if let Some(message) = older.and_then(|release| release.node_mismatch(&host.to_string())) {
+            return Err(Error::new(ErrorKind::Incompatible, message));
+        }
+
         let response = response.accept().await.map_err(Error::from);
         if response.as_ref().is_err_and(|error| error.kind == ErrorKind::Unauthorized) {
             self.reset(host);

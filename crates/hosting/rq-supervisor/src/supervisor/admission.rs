@@ -64,12 +64,6 @@ impl Admission {
         if let Some(refusal) = update.view.as_ref().and_then(|view| view.refusal.as_ref()) {
             return Err(Error::new(ErrorKind::Refused, refusal));
         }
-        if options.is_maintenance && update.view.is_none() && !self.is_complete() {
-            return Err(Error::new(
-                ErrorKind::Incompatible,
-                "rqctl app exec needs rq 0.5.0 or later on the nodes",
-            ));
-        }
         let is_unknown = |address: &IpAddr| {
             update.view.as_ref().is_some_and(|view| !view.addresses.contains(address))
         };

@@ -20,7 +20,7 @@ pub struct LeaseUpdate {
     /// When the renewal was sent.
     pub(super) sent: BootTime,
     pub(super) grant: Option<Grant>,
-    /// `None` if the leader is older than 0.5.0.
+    /// `None` for a mount that does not compete for the exclusive lease.
     pub(super) view: Option<Box<LeaderView>>,
 }
 

@@ -1,7 +1,18 @@
 //! `/mount/call`, `/mount/pages` and `/app/v1/NAME`: the protocols of `rqctl mount` and `rqctl app`.
+//!
+//! A mount or host of an unsupported release may not start, but one that is running keeps its lease.
+//! A request names the cluster only once its sender has had a lease renewed, so any node can tell the
+//! two apart, also after a restart or a failover.
 
-use http::{HeaderMap, StatusCode};
-use rq_mount_protocol::{Message, directory::PATH_PREFIX};
+use http::{HeaderMap, StatusCode, header::USER_AGENT};
+use rq_api::status::Release;
+use rq_mount_protocol::{
+    Action, Message, MountCall, MountReply, Outcome, Rejection, RejectionKind, Renewal,
+    directory::{
+        DirectoryCall, DirectoryOutcome, DirectoryReply, LeaseAction, LeaseCall, Operation,
+        PATH_PREFIX,
+    },
+};
 use rq_node::{Error, PageResponse};
 
 use crate::server::{
@@ -14,10 +25,18 @@ use crate::server::{
 
 /// Runs a call on the leader.
 pub(crate) async fn call(call: &mut HttpCall<'_>) -> Reply {
-    let message = match receive(call).await {
+    let mut message: MountCall = match receive(call).await {
         Ok(message) => message,
         Err(refusal) => return refusal,
     };
+
+    if let Some(release) = unsupported_release(call)
+        && let Some(Action::Renew(renewal)) = &mut message.action
+        && let Err(rejection) = admit_unsupported(release, &message.origin.cluster, renewal)
+    {
+        return binary(MountReply { outcome: Some(Outcome::Rejected(rejection)) }.encode_to_vec());
+    }
+
     match async { call.service.node()?.mount_call(message, &call.route()).await }.await {
         Ok(reply) => binary(reply.encode_to_vec()),
         Err(error) => failure(call, error),
@@ -30,11 +49,25 @@ pub(crate) async fn directory(call: &mut HttpCall<'_>) -> Reply {
     if let Err(refusal) = authorize_app(call.service, &call.head.headers, name).await {
         return refuse_permission(refusal);
     }
-    let body = match call.read_body().await {
+    let mut body = match call.read_body().await {
         Ok(body) => body,
         Err(refusal) => return refusal,
     };
     call.admission.release();
+
+    if let Some(release) = unsupported_release(call)
+        && let Ok(mut message) = DirectoryCall::decode(body.clone())
+        && let Some(Operation::Lease(LeaseCall {
+            action: Some(LeaseAction::Renew(renewal)), ..
+        })) = &mut message.operation
+    {
+        if let Err(rejection) = admit_unsupported(release, &message.cluster, renewal) {
+            let outcome = Some(DirectoryOutcome::Rejected(rejection));
+            return binary(DirectoryReply { outcome }.encode_to_vec());
+        }
+        body = message.encode_to_vec().into();
+    }
+
     match async { call.service.node()?.directory_call(name, body, &call.route()).await }.await {
         Ok(reply) => binary(reply.encode_to_vec()),
         Err(error) => failure(call, error),
@@ -58,6 +91,31 @@ pub(crate) async fn pages(call: &mut HttpCall<'_>) -> Reply {
         }
         Err(error) => failure(call, error),
     }
+}
+
+/// The release of the mount or host that has sent a request, if that release is not supported.
+fn unsupported_release(call: &HttpCall<'_>) -> Option<Release> {
+    let agent = call.head.headers.get(USER_AGENT)?.to_str().ok()?;
+    Release::parse(agent.strip_prefix("rq/")?).filter(|release| !release.is_supported())
+}
+
+/// Rejects the first renewal of an unsupported mount or host, and marks its later ones for the
+/// leader's status. `cluster` is the cluster ID in the request.
+fn admit_unsupported(
+    release: Release,
+    cluster: &str,
+    renewal: &mut Renewal,
+) -> Result<(), Rejection> {
+    if cluster.is_empty() {
+        let message = format!(
+            "{}; install rqctl {} on this host, and start it again",
+            release.describe_unsupported("this host"),
+            Release::CURRENT
+        );
+        return Err(Rejection { kind: RejectionKind::Other.into(), message });
+    }
+    renewal.unsupported_release = release.to_string();
+    Ok(())
 }
 
 /// Decodes the body, and releases the request's slot: a request that waits must not keep out a renewal.

@@ -36,9 +36,7 @@ pub(crate) async fn nodes(call: &HttpCall<'_>) -> Reply {
     let latencies =
         call.service.node().map(crate::observe::latency::report).unwrap_or_default().members;
     let (version, pretty) = (call.params.nodes_version, call.params.pretty);
-    let mut reply = Reply::json(rq_api::nodes::encode_with_error_codes(
-        &nodes, &latencies, &codes, version, pretty,
-    ));
+    let mut reply = Reply::json(rq_api::nodes::encode(&nodes, &latencies, &codes, version, pretty));
     // This header also tells a client that this node can relay requests to the members.
     let cluster = call.service.slot.get().and_then(|node| node.cluster_id()?.parse().ok());
     if let Some(cluster) = cluster {

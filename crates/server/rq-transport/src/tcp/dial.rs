@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_of_tls_and_the_system_have_a_kind_and_the_phrase_for_older_peers() {
+    fn errors_of_tls_and_the_system_have_a_kind() {
         let refused = DialError::Refused(rustix::io::Errno::CONNREFUSED.into());
         for (error, kind) in [
             (refused, PeerErrorKind::ConnectionRefused),
@@ -417,7 +417,6 @@ mod tests {
             (TlsError::Alert(AlertDescription::CertificateExpired).into(), PeerErrorKind::Clock),
         ] {
             assert!(error.kinds().contains(&kind), "{kind:?}: {error}");
-            assert!(kind.is_in(&error.to_string()), "{kind:?}: {error}");
         }
     }
 }

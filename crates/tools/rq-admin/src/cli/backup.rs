@@ -30,7 +30,7 @@ pub enum Backup {
     /// An empty database is not added to the backups of another cluster (exit code 11), because that usually means that
     /// a node has lost its disk. The temporary files of a killed run are removed by the next one.
     ///
-    /// For cron, combine --quiet, --max-age, --retries and --lock; see rqctl runbook nightly-backup. The command of
+    /// For cron, combine --quiet, --max-age, --retries and --lock; see rqctl manual backups. The command of
     /// --on-success gets the path of the new or recent backup in `RQ_BACKUP`.
     ///
     /// Object store credentials come from the environment: `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_REGION`,

@@ -14,7 +14,6 @@ use rq_history::{
 };
 use rq_sql::{Outcome, Value};
 use rq_sqlite::{HistorySink, Settings, SpaceLimit, UndoError};
-use rq_text::older_releases::is_space_limit;
 use rq_undo::{
     listing::{Listing, Visitor},
     plan::{Plan, Planner, Selection, UndoLimits, advice::ways},
@@ -196,10 +195,10 @@ fn an_undo_has_a_budget_of_disk_space_in_its_trial_and_in_its_entry() {
     let space = Some(SpaceLimit { node: "n".to_owned(), capacity: 0 });
     engine.leader.parts().writer.limit_trials(space.clone());
     let refusal = engine.plan(&request).err().unwrap().refusal.unwrap().message;
-    assert!(is_space_limit(&refusal), "{refusal}");
+    assert!(crate::space::is_space_limit(&refusal), "{refusal}");
     let item = Item { space, ..Item::new(Work::Undo(Box::new(entry))) };
     let error = engine.leader.apply(&item).requests.remove(0).error.unwrap().message;
-    assert!(is_space_limit(&error), "{error}");
+    assert!(crate::space::is_space_limit(&error), "{error}");
 }
 
 impl Subject for RecordedEngine {

@@ -176,9 +176,4 @@ mod tests {
             }
         }
     }
-
-    #[test]
-    fn the_tools_recognize_a_store_that_is_not_open() {
-        assert!(rq_text::peer::PeerErrorKind::NotOpen.is_in(&Error::NotOpen.to_string()));
-    }
 }

@@ -206,7 +206,6 @@ mod tests {
                 has_code,
                 "{error}"
             );
-            assert_eq!(rq_text::older_releases::is_lock_hold_limit(&error.message), has_code);
         }
     }
 }

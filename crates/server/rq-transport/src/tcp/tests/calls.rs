@@ -59,7 +59,7 @@ async fn calls_count_as_not_sent_until_there_is_a_handler() {
     let make = || client.call(call(server.local_addr(), Lane::Control, "x", LONG));
     let early = make().await;
     assert!(matches!(&early, Err(CallError::NotSent(error)) if error.is(PeerErrorKind::Starting)));
-    assert!(not_sent(&early) && PeerErrorKind::Starting.is_in(&early.unwrap_err().to_string()));
+    assert!(not_sent(&early));
     let recorder = Recorder::new();
     server.listen(Some(Arc::new(Recording(Arc::clone(&recorder)))));
     assert_eq!(make().await, Ok(Bytes::from("x")));

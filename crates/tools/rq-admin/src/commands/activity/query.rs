@@ -73,10 +73,6 @@ pub(super) async fn delete(member: &Client, path: &str) -> Result<(), Failure> {
         Err(Error::Refused { status: 409, message, .. }) => {
             Err(Failure::new(Exit::Refused, message))
         }
-        Err(Error::Refused { status: 400, .. }) if path.starts_with(paths::RUNNING_WRITES) => {
-            let message = "cancelling a write needs rq 0.8.0 or later on every member";
-            Err(Failure::new(Exit::Incompatible, message))
-        }
         Err(error) => Err(error.into()),
     }
 }

@@ -219,7 +219,7 @@ async fn plan(context: &Context, args: &BackupCreate, params: &Params) -> Result
 
 /// Adds advice on how to back up without a leader, if any node is reachable.
 async fn with_advice(client: &Client, failure: Failure) -> Failure {
-    let Ok(cluster) = Cluster::survey(client).await else { return failure };
+    let Ok(cluster) = Cluster::survey_any_release(client).await else { return failure };
     let reachable = cluster.members.iter().rev().filter(|member| member.is_reachable());
     let with_data =
         reachable.filter(|member| !member.state.as_ref().is_ok_and(|state| state.is_blank));
@@ -447,7 +447,7 @@ async fn check_dump(context: &Context, file: &Path) -> Result<(), Failure> {
 }
 
 /// Checks that the tables to dump exist, and returns their names as the schema spells them. Servers
-/// silently skip unknown names, and before 0.9.0 also names that differ in case.
+/// silently skip unknown names, and rqlite also names that differ in case.
 ///
 /// # Errors
 /// A table does not exist.

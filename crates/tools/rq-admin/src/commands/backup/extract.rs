@@ -73,7 +73,7 @@ fn check(dump: &Path, database: &Path, tables: &[String]) -> Result<(), Failure>
     let mut head = Vec::new();
     let read = (&file).take(HEAD_BYTES).read_to_end(&mut head).and_then(|_| file.rewind());
     read.map_err(|error| catalog::unreadable(NAME, &error))?;
-    // A node of an earlier release ignores the parameter `extract`.
+    // A dump without the rowids cannot restore the tables exactly.
     if rq_sqlite::extracted_tables(&head).is_none() {
         return Err(invalid("lacks the rowids".to_owned()));
     }

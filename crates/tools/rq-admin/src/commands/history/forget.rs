@@ -67,9 +67,8 @@ pub(super) async fn forget(
 }
 
 fn failure(error: Error) -> Failure {
-    if matches!(error, Error::Refused { status: 404 | 501, .. }) {
-        let message = "history forget needs rq 0.7.0 or later on every member: finish the upgrade \
-                       (rqctl status shows the versions)";
+    if matches!(error, Error::Refused { status: 404, .. }) {
+        let message = "the server has no history of writes; rqctl status shows its version";
         return Failure::new(Exit::Incompatible, message);
     }
     let mut failure = Failure::from(error);

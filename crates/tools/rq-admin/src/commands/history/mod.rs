@@ -8,7 +8,7 @@ mod undo;
 
 pub(crate) use self::{
     list::{fetch as fetch_writes, request_list},
-    undo::{obstacle, plan_undo},
+    undo::plan_undo,
 };
 pub use self::{
     list::{list, run},

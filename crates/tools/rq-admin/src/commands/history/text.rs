@@ -281,13 +281,16 @@ pub(super) fn request_failure(error: Error, permission: &str) -> Failure {
     if matches!(error, Error::Refused { status: 404, .. }) {
         return Failure::new(
             Exit::Incompatible,
-            "the history of writes needs rq 0.6.0 or later on the node",
+            "the server has no history of writes; rqctl status shows its version",
         );
     }
     if let Error::Refused { status: 400, message, .. } = &error
         && UnknownParameter::matches(message)
     {
-        return Failure::new(Exit::Incompatible, "this option needs rq 0.7.0 or later on the node");
+        return Failure::new(
+            Exit::Incompatible,
+            format!("{message}; the node is too old for this option: rqctl runbook upgrade"),
+        );
     }
     let mut failure = Failure::from(error);
     if failure.exit == Exit::Unauthorized {

@@ -8,11 +8,11 @@ use std::{
     time::Duration,
 };
 
-use rq_api::{error::Code, params::Params, paths};
+use rq_api::{params::Params, paths};
 use rq_client::{Client, Effect, Error, Request, Response};
 use rq_history::{
     WriteId,
-    document::{Refusal, UndoOutcome, UndoReport, UndoRequest},
+    document::{UndoOutcome, UndoReport, UndoRequest},
 };
 use rq_sql::schema::VirtualTables;
 use rq_terminal::{
@@ -21,7 +21,6 @@ use rq_terminal::{
     status_line::Phase,
     terminal::{self, Danger},
 };
-use rq_text::older_releases;
 use rq_undo::plan::advice::ways;
 use serde_json::json;
 
@@ -91,7 +90,11 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, UndoFai
                 Danger::Severe(report.newest.unwrap_or_default().to_string())
             }
             _ => {
-                let is_irreversible = report.refusal.as_ref().and_then(obstacle).is_some();
+                let is_irreversible = report
+                    .refusal
+                    .as_ref()
+                    .and_then(|refusal| refusal.obstacle.as_deref())
+                    .is_some();
                 let result = stop(context, &client, &request, report).await;
                 return result.map_err(|failure| UndoFailure { failure, is_irreversible });
             }
@@ -169,7 +172,6 @@ async fn send(
 ) -> Result<Received, Failure> {
     let _phase =
         Phase::begin(if request.dry_run { "planning the undo" } else { "undoing the writes" });
-    let has_fill = !request.fill.is_empty();
     let request = Request {
         content_type: Some("application/json".to_owned()),
         effect: if request.dry_run { Effect::Read } else { Effect::Write },
@@ -177,12 +179,6 @@ async fn send(
         ..Request::post(paths::UNDO, serde_json::to_vec(request).unwrap_or_default().into())
     };
     exchange(client, request).await.map_err(|error| {
-        if has_fill && is_fill_unknown(&error) {
-            return Failure::new(
-                Exit::Incompatible,
-                "--fill needs rq 0.8.0 or later on this node and on the leader",
-            );
-        }
         let mut failure = text::request_failure(error, "load");
         if failure.exit == Exit::OutcomeUnknown {
             let list = context.command(&["history"]);
@@ -192,19 +188,6 @@ async fn send(
         }
         failure
     })
-}
-
-/// Why no other options could undo the chosen writes, if that is the cause of a refusal.
-pub(crate) fn obstacle(refusal: &Refusal) -> Option<&str> {
-    refusal.obstacle.as_deref().or_else(|| older_releases::undo_obstacle(&refusal.message))
-}
-
-/// Whether a node before 0.8.0 has rejected `fill`. Such a node uses codes that other errors share.
-fn is_fill_unknown(error: &Error) -> bool {
-    let Error::Refused { code, message, .. } = error else { return false };
-    // If only the leader is old, the code is that of the release which has forwarded the request.
-    matches!(code, Some(Code::InvalidRequest | Code::TransactionMisuse | Code::SqliteFailure))
-        && older_releases::is_unknown_fill(message)
 }
 
 /// Returns the plan of an undo, and changes nothing.
@@ -392,30 +375,4 @@ async fn stop(
             )
         }
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use rq_api::error::Outcome;
-
-    use super::*;
-
-    #[test]
-    fn only_the_refusals_of_old_nodes_mean_that_fill_is_unknown() {
-        for (code, message, expected) in [
-            (Code::InvalidRequest, "unknown field `fill`, expected one of `writes`", true),
-            (Code::TransactionMisuse, "malformed request for the history", true),
-            (Code::InvalidRequest, "writes must have ids", false),
-            (Code::SqlError, "no such column: unknown field `fill`", false),
-        ] {
-            let error = Error::Refused {
-                host: "node".to_owned(),
-                status: 400,
-                code: Some(code),
-                outcome: Outcome::NotDone,
-                message: message.to_owned(),
-            };
-            assert_eq!(is_fill_unknown(&error), expected, "{message}");
-        }
-    }
 }

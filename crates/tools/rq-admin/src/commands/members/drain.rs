@@ -29,9 +29,6 @@ use crate::{
 /// How long to wait for the node's open transactions to end. Clients may keep beginning new ones.
 const TRANSACTIONS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long an upgraded node may take to announce its version to the leader.
-const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_secs(15);
-
 /// Whether the cluster remembers a drain, and for how long.
 #[derive(Clone, Copy)]
 pub(super) enum Hold {
@@ -139,9 +136,6 @@ pub(super) async fn drain(
     request: &DrainRequest<'_>,
 ) -> Result<Option<Drained>, Failure> {
     let DrainRequest { name, within, .. } = *request;
-    if !matches!(request.hold, Hold::None) {
-        await_announcements(client, within.min(ANNOUNCEMENT_TIMEOUT)).await;
-    }
     let is_held = match queue(context, client, request).await? {
         Admission::Granted { is_held } => is_held,
         Admission::Blocked(reason) => return Err(Failure::new(Exit::Refused, reason)),
@@ -157,18 +151,6 @@ pub(super) async fn drain(
         ));
     }
     Ok(Some(Drained { until: cluster.drained_until(name), cluster, leader, open_transactions }))
-}
-
-/// Waits while all members support holds, but the leader does not know that yet.
-async fn await_announcements(client: &Client, limit: Duration) {
-    let end = Instant::now() + limit;
-    while let Ok(cluster) = Cluster::survey(client).await
-        && cluster.members.iter().all(|member| member.membership().is_some())
-        && cluster.leader().and_then(Member::membership).is_some_and(|known| !known.supports_holds)
-        && Instant::now() < end
-    {
-        sleep(POLL_INTERVAL).await;
-    }
 }
 
 /// Asks to stop the node: once, or repeatedly if the request waits.
@@ -242,13 +224,6 @@ async fn admit(
         && let Ok(Some(write)) = long_write::find(client).await
     {
         return Ok(Attempt::Done(Admission::Blocked(long_write::describe(&write))));
-    }
-    if cluster.last_old_voter() == Some(name) {
-        let reason = format!(
-            "node {name} is the last voter with the old SQLite, so no other node can take over. Upgrade it without \
-             draining it; requests wait while it restarts"
-        );
-        return Err(Failure::new(Exit::Refused, reason));
     }
     let full_voters = cluster.full_voters_needed_without(name);
     if !full_voters.is_empty() {

@@ -60,7 +60,7 @@ pub(in crate::commands) fn review(cluster: &Cluster) -> Option<Problem> {
     Some(Problem::new(what, advice).rated(Check::Voters, Severity::Note))
 }
 
-/// Whether a voter's settings differ from `voters`. Releases before 0.10.0 do not report theirs.
+/// Whether a voter's settings differ from `voters`. rqlite does not report them.
 fn is_outdated(voter: &Member, cluster: &Cluster, voters: &[String]) -> bool {
     let Ok(state) = &voter.state else { return false };
     let forming = &state.document["setup"]["forming"];

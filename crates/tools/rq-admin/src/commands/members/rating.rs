@@ -1,8 +1,8 @@
 //! Makes a change only on the membership for which it was rated.
 //!
 //! A command surveys the cluster, rates its change, and submits the change with the version of the
-//! membership. If the leader has another version by then, the command starts again. With rqlite and
-//! with a leader before 0.7.0 there is no version, and the change is unconditional.
+//! membership. If the leader has another version by then, the command starts again. With rqlite
+//! there is no version, and the change is unconditional.
 
 use std::time::Duration;
 
@@ -109,9 +109,9 @@ impl RatedCluster {
         Ok(())
     }
 
-    /// Whether the cluster can remember a drain.
+    /// Whether the cluster can remember a drain, which rqlite cannot.
     pub(super) fn supports_holds(&self) -> bool {
-        self.membership.as_ref().is_some_and(|membership| membership.supports_holds)
+        self.membership.is_some()
     }
 
     fn body(&self, name: &str, action: MemberAction) -> Option<String> {
@@ -208,17 +208,13 @@ fn is_settled(cluster: &Cluster) -> bool {
     voters.filter_map(|member| member.state.as_ref().ok()).all(|state| state.is_ready)
 }
 
-/// Whether every member supports conditional changes, so that a missing version is a failure.
+/// Whether the cluster supports conditional changes, unlike rqlite, so that a missing version is a failure.
 async fn must_have_version(client: &Client, cluster: &Cluster) -> Result<bool, Failure> {
     if cluster.members.iter().any(|member| member.state.is_ok()) {
-        return Ok(cluster
-            .members
-            .iter()
-            .filter_map(Member::membership)
-            .any(|membership| membership.supports_holds));
+        return Ok(cluster.members.iter().any(|member| member.membership().is_some()));
     }
     let status = client.status().await?;
-    Ok(status.other.get(STATUS_KEY).is_some_and(|membership| membership["supports_holds"] == true))
+    Ok(status.other.contains_key(STATUS_KEY))
 }
 
 async fn submit_unconditionally(
@@ -243,8 +239,7 @@ async fn submit_unconditionally(
 
 /// The error for a cluster that cannot remember a drain.
 pub(super) fn holds_unsupported() -> Failure {
-    let message = "--hold needs rq 0.7.0 or later on every member. Until then, drain one node at a time \
-                   without it, or use rqctl node roll";
+    let message = "rqlite cannot record a drain. Drain one node at a time without --hold, or use rqctl node roll";
     Failure::new(Exit::Incompatible, message)
 }
 

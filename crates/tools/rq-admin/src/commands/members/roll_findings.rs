@@ -96,7 +96,7 @@ async fn probe(client: &Client, host: Host) -> Result<(), String> {
     }
 }
 
-/// The stores that have not accepted a member's process yet. Releases before 0.8.0 report none.
+/// The stores that have not accepted a member's process yet.
 pub(super) fn unverified_stores(member: &Member) -> Vec<Finding> {
     let (id, mut findings) = (&member.node.id, Vec::new());
     let Ok(state) = &member.state else { return findings };

@@ -58,16 +58,20 @@ pub async fn run(context: &Context, args: &Status) -> Result<(), Failure> {
 
 /// Collects the state of the cluster, and the verdict on it.
 pub(crate) async fn collect(client: &Client) -> Result<(Cluster, Verdict), Failure> {
-    let cluster = Cluster::survey(client).await?;
+    let cluster = Cluster::survey_any_release(client).await?;
     let probed = tls::problems(client, &cluster).await;
     let served = if probed.is_empty() { request_verdict(client, &cluster).await } else { None };
     let verdict = served.unwrap_or_else(|| Verdict::of(&cluster, probed));
     Ok((cluster, verdict))
 }
 
-/// Requests the server's verdict. There is none from rqlite or an earlier release, and it does not apply if this client
+/// Requests the server's verdict. There is none from rqlite, and it does not apply if this client
 /// cannot reach a member that the cluster can.
 async fn request_verdict(client: &Client, cluster: &Cluster) -> Option<Verdict> {
+    // The server does not know which releases this program supports.
+    if cluster.unsupported_members().next().is_some() {
+        return None;
+    }
     // Over broken links, the server gets the status of fewer members than this client does.
     if !rq_health::links::Links::of(cluster).are_all_good() {
         return None;

@@ -18,7 +18,6 @@ use rq_terminal::{
     status_line::Phase,
     terminal::{Danger, warn},
 };
-use rq_text::older_releases;
 use serde_json::json;
 
 use super::{
@@ -455,7 +454,7 @@ pub(crate) async fn send_script(
     for result in received.results {
         if let StatementResult::Error { message, .. } = result {
             // An error with a line number means that the server rolled back.
-            let stands = if older_releases::is_script_rolled_back(&message) {
+            let stands = if rq_sql::messages::is_script_rolled_back(&message) {
                 "Nothing was changed"
             } else {
                 "Earlier statements were applied, unless the script is enclosed in BEGIN and COMMIT"

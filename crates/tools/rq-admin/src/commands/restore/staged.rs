@@ -5,17 +5,15 @@
 
 use std::time::Duration;
 
-use rq_api::{paths, status::Release};
+use rq_api::paths;
 use rq_client::{Client, Effect, Error, Request, Upload};
 use rq_terminal::{failure::Failure, interruption::Cleanup};
 use serde::Deserialize;
 use tokio::{task::JoinHandle, time::sleep};
 
-use super::undo::{UndoPlan, runs_at_least};
+use super::undo::UndoPlan;
 use crate::cluster::Cluster;
 
-/// The first release that can stage a file.
-const STAGES: Release = Release::new(0, 9);
 /// The pause between renewals. The leader removes a file 30 seconds after the last one at the earliest.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a renewal or a release waits for its response.
@@ -26,7 +24,7 @@ const WORK_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// Whether the file can be on the members before the current data is kept.
 pub(super) fn is_possible(cluster: &Cluster, undo_plan: &UndoPlan) -> bool {
     cluster.leader().is_some_and(|leader| leader.state.is_ok())
-        && runs_at_least(cluster, STAGES)
+        && !cluster.runs_rqlite()
         && undo_plan.fits_beside_staged_file()
 }
 

@@ -254,8 +254,7 @@ fn failure(error: Error) -> Failure {
     match error {
         Error::Refused { status: 404, .. } => Failure::new(
             Exit::Incompatible,
-            "shrinking needs rq 0.9.0 or later on every member: finish the upgrade (rqctl status \
-             shows the versions)",
+            "the server cannot shrink its database; rqctl status shows its version",
         ),
         Error::Refused { status: 409, message, .. } => Failure::new(Exit::Refused, message),
         Error::Unauthorized { .. } => {

@@ -10,7 +10,7 @@ use rq_mount_protocol::{
 use super::{
     history::ArchiveComparison,
     hosts::{HostRecord, stored_text},
-    registry::Intent,
+    registry::{Intent, MOUNTED},
     table::LeaseTable,
 };
 
@@ -69,6 +69,15 @@ impl LeaseTable {
         if host.condition.is_maintenance {
             return self.maintenance_refusal(name);
         }
+
+        // Such a host would start a project that has a separate data directory with empty volumes.
+        if !host.renewal.unsupported_release.is_empty()
+            && host.project().is_some_and(|report| !report.can_separate_data)
+        {
+            let refusal = "this release of rqctl cannot take over a Compose project; install the nodes' release";
+            return Some(refusal.to_owned());
+        }
+
         let own = self
             .desired
             .applications
@@ -131,10 +140,6 @@ impl LeaseTable {
         let list = |addresses: &[String]| {
             if addresses.is_empty() { "no address".to_owned() } else { addresses.join(", ") }
         };
-        let has_separate_data = self
-            .competitors(name)
-            .filter_map(HostRecord::project)
-            .any(|report| report.has_separate_data);
         for (index, host) in self.competitors(name).enumerate() {
             let host_name = stored_text(&host.renewal.host);
             if host.addresses != application.addresses {
@@ -144,11 +149,17 @@ impl LeaseTable {
                     "restart the hosts with the same --address".to_owned(),
                 ));
             }
-            if has_separate_data && host.project().is_some_and(|report| !report.can_separate_data) {
+            // The list of mounts already names an exclusive mount.
+            if name != MOUNTED && !host.renewal.unsupported_release.is_empty() {
+                let release = stored_text(&host.renewal.unsupported_release);
                 found.insert((
-format!("the host {host_name} runs rq 0.5.0, which puts the volumes into the project's folder"),
-format!("upgrade rqctl on {host_name}, and restart its service"),
-));
+                    format!(
+                        "the host {host_name} runs rq {release}, which the nodes do not support"
+                    ),
+                    format!(
+                        "install the nodes' release of rqctl on {host_name}, and restart the host"
+                    ),
+                ));
             }
             // Two hosts on one machine have different mount points.
             let is_namesake = |other: &HostRecord| {
@@ -221,5 +232,40 @@ format!("upgrade rqctl on {host_name}, and restart its service"),
             previous_host: application.previous_host,
             last_end: application.last_end,
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rq_mount_protocol::{Condition, Renewal, directory::ProjectReport};
+
+    use super::{super::registry::Grant, *};
+
+    /// Renews as an unsupported host of the project `wiki`, and returns the refusal, if any.
+    fn renew(table: &mut LeaseTable, id: u64, can_separate_data: bool) -> Option<String> {
+        let project = Some(ProjectReport { can_separate_data, ..ProjectReport::default() });
+        let renewal = Renewal {
+            host: format!("m{id}"),
+            is_ready: true,
+            exclusive_ms: 5000,
+            condition: Some(Box::new(Condition { project, ..Condition::default() })),
+            unsupported_release: "0.5".to_owned(),
+            ..Renewal::default()
+        };
+        table.renew("wiki", id, &renewal).unwrap();
+        table.briefing("wiki", id, &[]).unwrap().refusal
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_host_that_would_misplace_the_volumes_keeps_its_grant_but_gets_no_other() {
+        let mut table = LeaseTable::new(1);
+        table.application("wiki").grant =
+            Some(Grant { holder: 1, epoch: 1, lease_ms: 5000, ..Grant::default() });
+
+        assert_eq!(renew(&mut table, 1, false), None);
+        assert!(renew(&mut table, 2, false).unwrap().contains("cannot take over"));
+        assert_eq!(renew(&mut table, 3, true), None);
+        let competitors = table.competitors("wiki").map(|host| host.renewal.host.as_str());
+        assert_eq!(Vec::from_iter(competitors), ["m1", "m3"]);
     }
 }

@@ -39,6 +39,9 @@ pub struct MountStatus {
     /// A problem that the mount reports.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub warning: String,
+    /// The mount's release if that is not supported, otherwise empty.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub unsupported_release: String,
 }
 
 /// Which leases a mount has.
@@ -213,6 +216,7 @@ impl LeaseTable {
             is_slow: record.last_slow.is_some_and(|at| at.elapsed() < SLOW_REPORT),
             is_behind: record.last_contact > record.last_ready + CATCH_UP_TIME,
             warning: record.renewal.warning.clone(),
+            unsupported_release: stored_text(&record.renewal.unsupported_release),
         };
         let mut mounts: Vec<MountStatus> = present.map(describe).collect();
         mounts.sort_by(|left, right| (&left.host, &left.path).cmp(&(&right.host, &right.path)));

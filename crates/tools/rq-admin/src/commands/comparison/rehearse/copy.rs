@@ -16,7 +16,6 @@ use rq_api::{
 use rq_client::{Client, Request, Statement};
 use rq_sql::{messages::LoggedError, sqlite_messages, token::tokens};
 use rq_terminal::failure::{Exit, Failure};
-use rq_text::older_releases;
 use serde_json::Value;
 
 use super::setup::ClusterSetup;
@@ -34,7 +33,7 @@ const PROBE: &str = "/*rq*/SELECT 1";
 
 /// A missing column, whose error marks the end of the migration in the log.
 const END_MARKER: &str = "rq_end_of_rehearsal";
-/// How long to wait for the next line of the log. An older `rqd` never logs the marker.
+/// How long to wait for the next line of the log.
 const LOG_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many of the last errors are reported.
 const ERRORS_MAX: usize = 5;
@@ -55,11 +54,12 @@ pub(super) async fn start(
     // The copy has no voters to compare with, so its periodic checks would read it in vain.
     let mut flags = vec!["-log-level=debug", "-log-format=json", "-check-interval=0"];
     flags.extend(setup.flags.iter().map(String::as_str));
-    let compatibility = setup.compatible_release.map(|name| format!("-stay-compatible={name}"));
+    let compatibility =
+        setup.compatible_release.map(|release| format!("-stay-compatible={release}"));
     let all_flags: Vec<_> = flags.iter().copied().chain(compatibility.as_deref()).collect();
     let node = match TemporaryNode::start_with_memory(rqd, &all_flags, setup.memory_bytes).await {
-        // An `rqd` of that release, or of an earlier one, neither knows nor needs the flag's value.
-        Err(failure) if older_releases::refuses_stay_compatible(&failure.message) => {
+        // An `rqd` of that release neither knows nor needs the flag's value.
+        Err(failure) if failure.message.contains("stay-compatible") => {
             TemporaryNode::start_with_memory(rqd, &flags, setup.memory_bytes).await?
         }
         started => started?,
@@ -145,7 +145,7 @@ pub(super) async fn sql_errors(node: &mut TemporaryNode) -> Result<SqlErrors, Fa
         if error.contains(END_MARKER) {
             break;
         }
-        codes.insert(code_of(&event, error).to_owned());
+        codes.extend(event["fields"]["code"].as_str().map(str::to_owned));
         // libSQL's protocol logs an error a second time, without the statement.
         if errors.last().is_none_or(|last| !last.starts_with(error)) {
             errors.push(error.to_owned());
@@ -174,31 +174,4 @@ fn is_failed_write(error: &str, statement: Option<&str>) -> bool {
         return false;
     }
     has_word(&["CREATE", "ALTER", "DROP", "INTO", "UPDATE", "DELETE"])
-}
-
-/// The code of the event that has logged `error`.
-fn code_of<'a>(event: &'a Value, error: &str) -> &'a str {
-    match event["fields"]["code"].as_str() {
-        Some(code) => code,
-        // An `rqd` before 0.9.0 logs no code, so only its text can tell.
-        None if older_releases::is_step_limit(error) => LoggedError::WRITE_STEPS,
-        None if older_releases::is_lock_hold_limit(error) => LoggedError::LOCK_HOLD,
-        None => "other",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rq_sql::messages::StepsExceeded;
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn the_text_of_an_error_counts_only_without_a_code() {
-        let text = StepsExceeded(5).to_string();
-        assert_eq!(code_of(&json!({}), &text), LoggedError::WRITE_STEPS);
-        let event = json!({ "fields": { "code": LoggedError::LOCK_HOLD } });
-        assert_eq!(code_of(&event, &text), LoggedError::LOCK_HOLD);
-    }
 }

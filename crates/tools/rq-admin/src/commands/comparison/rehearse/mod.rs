@@ -84,7 +84,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     }
     let undo_obstacle = if difference.is_empty() {
         None
-    } else if let Some(obstacle) = setup.undo_obstacle(&difference) {
+    } else if let Some(obstacle) = setup.undo_obstacle() {
         Some(obstacle)
     } else {
         let planning = Box::pin(async { mark?.undo_obstacle(context, &node.client).await });

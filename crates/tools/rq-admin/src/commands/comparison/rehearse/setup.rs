@@ -2,7 +2,6 @@
 
 use rq_api::status::Release;
 use rq_client::Client;
-use rq_sqlite::Difference;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -15,9 +14,6 @@ use crate::{
     cli::Rehearse,
     cluster::{MemberRequests as _, survey},
 };
-
-/// The values of `rqd -stay-compatible`, oldest first.
-const COMPATIBLE_RELEASES: [&str; 2] = ["0.7", "0.8"];
 
 /// What the command may connect to.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -46,8 +42,8 @@ pub(super) struct ClusterSetup {
     /// The flags of `rqd` that decide what a migration does.
     pub(super) flags: Vec<String>,
     /// The release whose apply rules the cluster has, if that is an earlier one.
-    pub(super) compatible_release: Option<&'static str>,
-    /// The memory of the smallest voter, which limits writes and undos. Nodes report it since 0.8.0.
+    pub(super) compatible_release: Option<Release>,
+    /// The memory of the smallest voter, which limits writes and undos.
     pub(super) memory_bytes: Option<u64>,
     /// The addresses of the cluster, as `HOST:PORT`.
     pub(super) addresses: Vec<String>,
@@ -58,8 +54,7 @@ pub(super) struct ClusterSetup {
     pub(super) reach: Reach,
     /// A client for the cluster, if the cluster is reachable.
     pub(super) client: Option<Client>,
-    /// The release of each reachable member, if its version can be parsed.
-    releases: Vec<Option<Release>>,
+    is_rqlite: bool,
     is_history_disabled: bool,
 }
 
@@ -105,8 +100,8 @@ impl ClusterSetup {
         }
         setup.cluster_id = status["store"]["cluster_id"].as_str().map(str::to_owned);
         setup.compatible_release =
-            compatible_release(states.clone().map(|state| (state.release, &state.document)));
-        setup.releases = states.map(|state| state.release).collect();
+            compatible_release(states.map(|state| (state.release, &state.document)));
+        setup.is_rqlite = cluster.runs_rqlite();
         let leader = cluster.leader().and_then(|leader| leader.client(&client).ok());
         let mark = HistoryMark::take(leader.as_ref().unwrap_or(&client)).await;
         setup.is_history_disabled = mark.is_ok_and(|mark| mark.is_disabled);
@@ -138,14 +133,11 @@ impl ClusterSetup {
     }
 
     /// Why the cluster could not undo a migration, even if the copy can.
-    pub(super) fn undo_obstacle(&self, difference: &Difference) -> Option<String> {
+    pub(super) fn undo_obstacle(&self) -> Option<String> {
         if self.is_history_disabled {
             return Some("the leader records no history, because -history-keep is 0".to_owned());
         }
-        let minor = if difference.schema.is_empty() { 6 } else { 7 };
-        let required = Some(Release::new(0, minor));
-        let has_older_member = self.releases.iter().any(|release| *release < required);
-        has_older_member.then(|| format!("that needs rq 0.{minor} or later on every member"))
+        self.is_rqlite.then(|| "rqlite records no history".to_owned())
     }
 
     fn add_address(&mut self, url: &str) {
@@ -163,17 +155,17 @@ fn memory_of(status: &Value) -> Option<u64> {
 /// its oldest member. Each member is given by its release and its status.
 fn compatible_release<'a>(
     members: impl Iterator<Item = (Option<Release>, &'a Value)>,
-) -> Option<&'static str> {
+) -> Option<Release> {
     let releases = members.filter_map(|(release, status)| {
         status["setup"]["stay-compatible"].as_str().and_then(Release::parse).or(release)
     });
     let oldest = releases.min()?;
-    if Some(oldest) < Release::parse(COMPATIBLE_RELEASES[0]) {
-        warn(
-            "a member is older than rq 0.7, so the cluster may refuse statements that the copy runs",
-        );
+    if oldest < Release::PREVIOUS {
+        warn(&format!(
+            "a member has -stay-compatible {oldest}, so the cluster may refuse statements that the copy runs"
+        ));
     }
-    COMPATIBLE_RELEASES.into_iter().find(|name| Some(oldest) <= Release::parse(name))
+    (oldest < Release::CURRENT).then_some(Release::PREVIOUS)
 }
 
 #[cfg(test)]
@@ -182,16 +174,19 @@ mod tests {
 
     #[test]
     fn the_oldest_member_decides_the_apply_rules() {
-        let (plain, held_back) = (json!({}), json!({ "setup": { "stay-compatible": "0.7" } }));
-        for (minor, status, expected) in [
-            (9, &plain, None),
-            (8, &plain, Some("0.8")),
-            (6, &plain, Some("0.7")),
-            (9, &held_back, Some("0.7")),
+        let (current, previous) = (Some(Release::CURRENT), Some(Release::PREVIOUS));
+        let plain = json!({});
+        let held_back =
+            |release: Release| json!({ "setup": { "stay-compatible": release.to_string() } });
+        for (release, status, expected) in [
+            (current, &plain, None),
+            (previous, &plain, previous),
+            (current, &held_back(Release::PREVIOUS), previous),
+            (previous, &held_back(Release::new(0, 8)), previous),
+            (None, &plain, None),
         ] {
-            let members =
-                [(Some(Release::new(0, 9)), &plain), (Some(Release::new(0, minor)), status)];
-            assert_eq!(compatible_release(members.into_iter()), expected, "{minor} {status}");
+            let members = [(current, &plain), (release, status)];
+            assert_eq!(compatible_release(members.into_iter()), expected, "{release:?} {status}");
         }
     }
 

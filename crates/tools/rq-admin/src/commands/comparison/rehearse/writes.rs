@@ -17,7 +17,7 @@ use crate::{
     Context,
     cli::HistoryList,
     commands::{
-        history::{fetch_writes, obstacle, plan_undo},
+        history::{fetch_writes, plan_undo},
         restore::objects::definitions_of_cluster,
     },
 };
@@ -84,7 +84,7 @@ impl HistoryMark {
             return Ok(None);
         }
         let refusal = report.refusal.as_ref();
-        let cause = refusal.map(|refusal| obstacle(refusal).unwrap_or(&refusal.message));
+        let cause = refusal.map(|refusal| refusal.obstacle.as_deref().unwrap_or(&refusal.message));
         let mut reasons = Vec::from_iter(cause.map(str::to_owned));
         reasons.extend(report.schema_conflicts.into_iter().map(|conflict| conflict.reason));
         reasons.extend(report.conflicts.into_iter().map(|conflict| conflict.reason));

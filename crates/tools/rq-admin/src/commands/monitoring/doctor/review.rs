@@ -286,7 +286,8 @@ fn backups(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
         findings.push(automatic_backups(reports, limit));
     }
     if findings.is_empty() {
-        let advice = "set -archive URL on every node, for point-in-time recovery; or: rqctl runbook nightly-backup";
+        let advice =
+            "set -archive URL on every node, for point-in-time recovery; or: rqctl manual backups";
         findings.push(match reports.latest("/last_backup_time") {
             Some(at) if !limit.is_exceeded(at) => {
                 let what = format!("there is no archive; a client took a backup {}", age(at));
@@ -356,7 +357,7 @@ fn archive(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
     if is_only_copy && limit.pending(reports) == Severity::Warning {
         findings.push(about_backups(
             "no recent backup exists beside the archive",
-            "rqctl runbook nightly-backup",
+            "rqctl manual backups",
             Severity::Note,
         ));
     }

@@ -18,7 +18,7 @@ fn hours(hours: i64) -> Value {
 fn flawless() -> Value {
     let tls = json!({ "enabled": "true", "client_auth": "RequireAndVerifyClientCert", "expires": hours(2000) });
     json!({
-        "build": { "rq": "0.2.0" },
+        "build": { "rq": env!("CARGO_PKG_VERSION") },
         "node": { "start_time": hours(-100) },
         "http": { "auth": "enabled", "bind_addr": "10.0.0.1:4001", "tls": tls, "users": { "digest": "a" } },
         "mux": { "tls": tls },
@@ -117,8 +117,8 @@ fn a_flaw_of_one_node_is_one_finding() {
         ),
         (
             "build.rq",
-            json!("0.1.0"),
-            "warning versions: versions differ: rq 0.1.0 on 1; rq 0.2.0 on 2, 3",
+            json!(rq_api::status::Release::PREVIOUS.to_string()),
+            "warning versions: versions differ: ",
         ),
         (
             "store.db_conf.fk_constraints",

@@ -6,7 +6,7 @@ mod saved;
 
 use std::{path::PathBuf, time::Duration};
 
-use rq_api::{params::Params, results::Cell, status::Release};
+use rq_api::{params::Params, results::Cell};
 use rq_archive::At;
 use rq_client::{Client, Request, Statement, StatusCode};
 use rq_terminal::{
@@ -41,10 +41,6 @@ use crate::{
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often the current data is kept, if a write or a failover interrupts the hold.
 const KEEP_ATTEMPTS: usize = 3;
-/// The first release that can hold writes. Earlier ones would ignore the mark.
-const HOLDS: Release = Release::new(0, 5);
-/// The first release that can extract tables.
-const EXTRACTS: Release = Release::new(0, 9);
 /// The space that a directory must have for a dump of tables, whose size is not known in advance.
 const TABLES_BYTES_MIN: u64 = 1 << 20;
 /// Dumping and test-restoring a byte takes about this many times as long as copying it.
@@ -52,7 +48,7 @@ const DUMP_COST_FACTOR: u64 = 10;
 /// Tables up to this size are always saved alone.
 const SMALL_TABLES_BYTES: u64 = 1 << 20;
 /// The caveat for clusters that cannot hold writes.
-const WITHOUT_HOLD: &str = "Stop the clients first: the undo lacks what they write during the restore, unless all nodes run rq 0.5.0 or later";
+const WITHOUT_HOLD: &str = "Stop the clients first: the undo lacks what they write during the restore, because rqlite cannot hold writes";
 /// The ending of a confirmation that also covers a failure to keep the current data.
 const WITHOUT_UNDO: &str = "-without-undo";
 
@@ -134,7 +130,7 @@ impl UndoPlan {
             archive: leader.and_then(archive),
             directory: UndoDirectory::find(database_bytes),
             database_bytes,
-            can_hold: runs_at_least(cluster, HOLDS),
+            can_hold: !cluster.runs_rqlite(),
             saves_only_tables: false,
             is_archived: false,
         }
@@ -148,7 +144,7 @@ impl UndoPlan {
         tables: &[String],
     ) -> Self {
         let mut plan = Self::new(context, cluster);
-        if tables.is_empty() || !runs_at_least(cluster, EXTRACTS) {
+        if tables.is_empty() || cluster.runs_rqlite() {
             return plan;
         }
         if plan.directory.as_ref().is_err_and(|problem| problem.is_full) {
@@ -405,12 +401,6 @@ impl UndoPlan {
         }
         save_unchecked(context, client, directory.path.clone()).await.map(SavedPlace::Backup)
     }
-}
-
-/// Whether no member is known to run rqlite, or a release before this one.
-pub(super) fn runs_at_least(cluster: &Cluster, release: Release) -> bool {
-    let mut states = cluster.members.iter().flat_map(|member| &member.state);
-    states.all(|state| state.release >= Some(release))
 }
 
 /// Whether tables are known to take more than `bytes`, with their indexes and shadow tables. The

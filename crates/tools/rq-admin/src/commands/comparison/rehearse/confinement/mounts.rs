@@ -118,7 +118,8 @@ fn identify(directory: &Path, mark: Mark) -> MountKind {
         Err(PROBE_ADMITTED) => return MountKind::OtherCluster,
         _ => {}
     }
-    // A mount of an earlier release has exactly the database, its WAL and its WAL index.
+    // A mount of an unsupported release may still be running, and may ignore the probe. It has
+    // exactly the database, its WAL and its WAL index.
     let Ok(entries) = fs::read_dir(directory) else { return MountKind::Unknown };
     let Ok(files) = entries.take(4).collect::<io::Result<Vec<_>>>() else {
         return MountKind::Unknown;
