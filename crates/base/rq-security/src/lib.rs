@@ -31,6 +31,6 @@ pub use tls::{
     CertificateDetails, CertificateFacts, ClientCertificates, ClientTls, ClientTlsOptions,
     INVALID_AT_PEERS_TIME, OutboundTls, PairFiles, Pem, PresentedChain, ServerCertificates,
     ServerTls, ServerTlsOptions, ServerTrust, TlsCounts, explain, explain_certificate,
-    is_ca_certificate, server_verifier,
+    is_ca_certificate,
 };
 pub use users::{AccessDecision, StoredPassword, Users};

@@ -6,30 +6,24 @@ use std::{
     fmt,
     net::IpAddr,
     path::{Path, PathBuf},
-    sync::{
-        Arc, PoisonError, RwLock,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::Arc,
     time::Duration,
 };
 
 use rustls::{
     ClientConfig,
     client::{Resumption, danger::ServerCertVerifier},
-    crypto::{CryptoProvider, aws_lc_rs},
+    crypto::CryptoProvider,
     pki_types::{CertificateDer, ServerName, UnixTime},
     time_provider::{DefaultTimeProvider, TimeProvider},
 };
 
 use super::{
-    Pair, outbound,
-    reload::{self, Reloads},
-    verify::{AcceptAny, RefuseAll},
+    Pair, Pem, load, outbound,
+    reload::{Endpoint, Reloader},
+    verify::{AcceptedServers, ServerVerifier},
 };
-use crate::{
-    error::Error,
-    watch::{CHECK_INTERVAL, Watch},
-};
+use crate::{error::Error, watch::CHECK_INTERVAL};
 
 /// The client's certificate, and how it verifies servers.
 #[derive(Clone, Debug)]
@@ -67,23 +61,7 @@ pub enum ServerCertificates {
 ///
 /// - Sessions are not resumed: each handshake is verified against the current CA certificates.
 /// - A returned configuration is always consistent, as with [`ServerTls`](super::ServerTls).
-pub struct ClientTls {
-    options: ClientTlsOptions,
-    provider: Arc<CryptoProvider>,
-    time: Arc<dyn TimeProvider>,
-    pair_watch: Watch,
-    authority_watch: Watch,
-    current: RwLock<ActiveConfig>,
-    fetched: AtomicU64,
-    reloads: Reloads,
-}
-
-/// The configuration currently in use.
-struct ActiveConfig {
-    pair: Option<Pair>,
-    verifier: Arc<dyn ServerCertVerifier>,
-    config: Arc<ClientConfig>,
-}
+pub struct ClientTls(Reloader<ClientTlsOptions>);
 
 impl ClientTls {
     /// Loads the files. If the system's CA certificates are needed and there are none, this succeeds but every handshake fails.
@@ -99,27 +77,7 @@ impl ClientTls {
         interval: Duration,
         time: Arc<dyn TimeProvider>,
     ) -> Result<Self, Error> {
-        let provider = Arc::new(aws_lc_rs::default_provider());
-        let pair_files =
-            options.pair.iter().flat_map(|files| [files.certificate.clone(), files.key.clone()]);
-        let pair_watch = Watch::new(pair_files.collect(), interval);
-        let authority_files = options.servers.authority().map(Path::to_path_buf);
-        let authority_watch = Watch::new(authority_files.into_iter().collect(), interval);
-        let load = |files: &PairFiles| reload::load_pair(&files.certificate, &files.key, &provider);
-        let pair = options.pair.as_ref().map(load).transpose()?;
-        let verifier = load_verifier(&options.servers, &provider)?;
-        let config = build(pair.as_ref(), Arc::clone(&verifier), &provider, &time);
-        let current = RwLock::new(ActiveConfig { pair, verifier, config });
-        Ok(Self {
-            options,
-            provider,
-            time,
-            pair_watch,
-            authority_watch,
-            current,
-            fetched: AtomicU64::new(0),
-            reloads: Reloads::default(),
-        })
+        Reloader::open(options, interval, time).map(Self)
     }
 
     /// Returns the configuration and the expected server name for one handshake with `host` (a name or an address).
@@ -128,17 +86,13 @@ impl ClientTls {
     /// # Errors
     /// The host is not a valid server name.
     pub fn handshake(&self, host: &str) -> Result<(Arc<ClientConfig>, ServerName<'static>), Error> {
-        let name = self.options.servers.name_of(host)?;
-        self.fetched.fetch_add(1, Ordering::Relaxed);
-        self.refresh();
-        let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
-        Ok((Arc::clone(&current.config), name))
+        let name = self.0.options.servers.name_of(host)?;
+        Ok((self.0.fetch(), name))
     }
 
     /// Reloads changed files. Checks them at most once a second.
     pub fn refresh(&self) {
-        self.refresh_pair();
-        self.refresh_authority();
+        self.0.refresh();
     }
 
     /// Why this client would reject a server at `host` that presents this certificate; `None` if it would accept it.
@@ -149,58 +103,18 @@ impl ClientTls {
         host: &str,
         now: UnixTime,
     ) -> Option<rustls::Error> {
-        let name = self.options.servers.name_of(host).ok()?;
-        let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
-        current.verifier.verify_server_cert(leaf, chain, &name, &[], now).err()
+        let name = self.0.options.servers.name_of(host).ok()?;
+        self.0.current().verifier.verify_server_cert(leaf, chain, &name, &[], now).err()
     }
 
     /// Returns the counters.
     #[cfg(test)]
     pub(crate) fn counts(&self) -> super::TlsCounts {
-        super::TlsCounts {
-            fetched: self.fetched.load(Ordering::Relaxed),
-            reloaded: self.reloads.reloaded(),
-            failed: self.reloads.failed(),
-        }
-    }
-
-    fn refresh_pair(&self) {
-        let Some(PairFiles { certificate, key }) = &self.options.pair else { return };
-        let refresh = self.pair_watch.refresh(|| {
-            let pair = reload::load_unexpired_pair(certificate, key, &self.provider, &*self.time)?;
-            self.replace(|current| current.pair = Some(pair));
-            Ok(())
-        });
-        self.reloads.note_pair(refresh, certificate, key);
-    }
-
-    fn refresh_authority(&self) {
-        let Some(authority) = self.options.servers.authority() else { return };
-        let refresh = self.authority_watch.refresh(|| {
-            let verifier = load_verifier(&self.options.servers, &self.provider)?;
-            self.replace(|current| current.verifier = verifier);
-            Ok(())
-        });
-        self.reloads.note_authority(refresh, authority);
-    }
-
-    fn replace(&self, change: impl FnOnce(&mut ActiveConfig)) {
-        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
-        change(&mut current);
-        let verifier = Arc::clone(&current.verifier);
-        current.config = build(current.pair.as_ref(), verifier, &self.provider, &self.time);
+        self.0.counts()
     }
 }
 
 impl ServerCertificates {
-    /// The CA file, if servers are verified against one.
-    fn authority(&self) -> Option<&Path> {
-        match self {
-            Self::Unverified => None,
-            Self::Verified { authority, .. } => authority.as_deref(),
-        }
-    }
-
     fn name_of(&self, host: &str) -> Result<ServerName<'static>, Error> {
         let name = match self {
             Self::Verified { name: Some(name), .. } => name,
@@ -221,37 +135,53 @@ impl ServerCertificates {
 
 impl fmt::Debug for ClientTls {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("ClientTls").field("options", &self.options).finish_non_exhaustive()
+        formatter
+            .debug_struct("ClientTls")
+            .field("options", &self.0.options)
+            .finish_non_exhaustive()
     }
 }
 
-fn load_verifier(
-    servers: &ServerCertificates,
-    provider: &Arc<CryptoProvider>,
-) -> Result<Arc<dyn ServerCertVerifier>, Error> {
-    let algorithms = provider.signature_verification_algorithms;
-    match servers {
-        ServerCertificates::Unverified => Ok(Arc::new(AcceptAny::new(algorithms))),
-        ServerCertificates::Verified { authority: Some(path), .. } => {
-            reload::server_verifier(Some(path), provider)
-        }
-        ServerCertificates::Verified { authority: None, .. } => {
-            Ok(reload::server_verifier(None, provider).unwrap_or_else(|error| {
-                // Only warn, so that a node that never dials can still start.
-                tracing::warn!(component = "tls", "cannot connect to other nodes: {error}");
-                Arc::new(RefuseAll::new(error.to_string(), algorithms))
-            }))
+impl Endpoint for ClientTlsOptions {
+    type Verifier = Arc<dyn ServerCertVerifier>;
+    type Config = ClientConfig;
+
+    fn pair_files(&self) -> Option<(&Path, &Path)> {
+        self.pair.as_ref().map(|files| (&*files.certificate, &*files.key))
+    }
+
+    fn authority(&self) -> Option<&Path> {
+        match &self.servers {
+            ServerCertificates::Unverified => None,
+            ServerCertificates::Verified { authority, .. } => authority.as_deref(),
         }
     }
-}
 
-fn build(
-    pair: Option<&Pair>,
-    verifier: Arc<dyn ServerCertVerifier>,
-    provider: &Arc<CryptoProvider>,
-    time: &Arc<dyn TimeProvider>,
-) -> Arc<ClientConfig> {
-    let mut config = outbound::client_config(pair, verifier, provider, Arc::clone(time));
-    config.resumption = Resumption::disabled();
-    Arc::new(config)
+    fn load_verifier(&self, provider: &Arc<CryptoProvider>) -> Result<Self::Verifier, Error> {
+        let accepted = match &self.servers {
+            ServerCertificates::Unverified => AcceptedServers::KeyHolders,
+            ServerCertificates::Verified { authority: Some(path), .. } => {
+                load::certified_servers(Some(&Pem::read(path)?), provider)?
+            }
+            ServerCertificates::Verified { authority: None, .. } => {
+                load::certified_servers(None, provider).unwrap_or_else(|error| {
+                    // Only warn, so that a node that never dials can still start.
+                    tracing::warn!(component = "tls", "cannot connect to other nodes: {error}");
+                    AcceptedServers::None(error.to_string())
+                })
+            }
+        };
+        Ok(Arc::new(ServerVerifier::new(accepted, provider)))
+    }
+
+    fn build(
+        pair: Option<&Pair>,
+        verifier: Self::Verifier,
+        provider: &Arc<CryptoProvider>,
+        time: &Arc<dyn TimeProvider>,
+    ) -> ClientConfig {
+        let mut config = outbound::client_config(pair, verifier, provider, Arc::clone(time));
+        config.resumption = Resumption::disabled();
+        config
+    }
 }

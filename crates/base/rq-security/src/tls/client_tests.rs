@@ -89,13 +89,12 @@ fn unverified_still_means_that_the_server_has_the_key() {
     assert_eq!(connect(&trusting, "elsewhere", &server), Ok(()));
     // An impostor who presents this node's certificate with a different key.
     let stranger = issue(&authority("other"), &["node"], 2100);
-    let current = server.current.read().unwrap();
-    let shown = current.pair.certified_key.cert.clone();
-    drop(current);
+    let shown = server.pair().certified_key.cert.clone();
     let key = rustls::pki_types::PrivateKeyDer::from_pem_slice(stranger.key.as_bytes()).unwrap();
-    let key = server.provider.key_provider.load_private_key(key).unwrap();
+    let key =
+        rustls::crypto::aws_lc_rs::default_provider().key_provider.load_private_key(key).unwrap();
     let pair = Pair { certified_key: Arc::new(CertifiedKey::new(shown, key)), expires_at: None };
-    server.replace(|current| current.pair = pair);
+    server.0.replace(|current| current.pair = Some(pair));
     let outcome = connect(&trusting, "elsewhere", &server);
     assert!(is_refused(&outcome), "{outcome:?}");
 }

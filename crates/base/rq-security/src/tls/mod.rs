@@ -14,6 +14,7 @@ mod client;
 mod outbound;
 
 mod explain;
+mod load;
 mod reload;
 mod verify;
 
@@ -23,33 +24,27 @@ mod pem;
 use std::{
     fmt,
     path::{Path, PathBuf},
-    sync::{
-        Arc, PoisonError, RwLock,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::Arc,
     time::Duration,
 };
 
 use rustls::{
     ServerConfig,
-    crypto::{CryptoProvider, aws_lc_rs},
+    crypto::CryptoProvider,
     server::{NoServerSessionStorage, danger::ClientCertVerifier},
     sign::{CertifiedKey, SingleCertAndKey},
     time_provider::{DefaultTimeProvider, TimeProvider},
 };
 
-use self::reload::Reloads;
+use self::reload::{Endpoint, Reloader};
 pub use self::{
     client::{ClientTls, ClientTlsOptions, PairFiles, ServerCertificates},
     explain::{INVALID_AT_PEERS_TIME, explain, explain_certificate, is_ca_certificate},
-    outbound::{OutboundTls, PresentedChain, ServerTrust},
+    outbound::{OutboundTls, ServerTrust},
     pem::Pem,
-    reload::server_verifier,
+    verify::PresentedChain,
 };
-use crate::{
-    error::Error,
-    watch::{CHECK_INTERVAL, Watch},
-};
+use crate::{error::Error, watch::CHECK_INTERVAL};
 pub use leaf::{CertificateDetails, CertificateFacts};
 
 /// The ALPN protocols, in order of preference.
@@ -95,23 +90,7 @@ pub struct TlsCounts {
 ///
 /// - A returned configuration is always consistent: certificate and key match, and the CA file was read completely.
 /// - The parts reload independently: a new certificate is used even if the CA file is invalid, and vice versa.
-pub struct ServerTls {
-    options: ServerTlsOptions,
-    provider: Arc<CryptoProvider>,
-    time: Arc<dyn TimeProvider>,
-    pair_watch: Watch,
-    authority_watch: Watch,
-    current: RwLock<ActiveConfig>,
-    fetched: AtomicU64,
-    reloads: Reloads,
-}
-
-/// The configuration currently in use.
-struct ActiveConfig {
-    pair: Pair,
-    verifier: Option<Arc<dyn ClientCertVerifier>>,
-    config: Arc<ServerConfig>,
-}
+pub struct ServerTls(Reloader<ServerTlsOptions>);
 
 /// A certificate chain with its key, and the expiry time of the leaf.
 #[derive(Clone)]
@@ -133,124 +112,113 @@ impl ServerTls {
         interval: Duration,
         time: Arc<dyn TimeProvider>,
     ) -> Result<Self, Error> {
-        let provider = Arc::new(aws_lc_rs::default_provider());
-        let pair_watch =
-            Watch::new(vec![options.certificate.clone(), options.key.clone()], interval);
-        let authority_files = options.authority().map(Path::to_path_buf).into_iter().collect();
-        let authority_watch = Watch::new(authority_files, interval);
-        let pair = reload::load_pair(&options.certificate, &options.key, &provider)?;
-        if pair.has_expired(&*time) {
-            let path = options.certificate.display();
+        let tls = Self(Reloader::open(options, interval, time)?);
+        if tls.pair().has_expired(&*tls.0.time) {
+            let path = tls.options().certificate.display();
             tracing::warn!(component = "cert-reloader", "certificate {path} has expired");
         }
-        let verifier = reload::load_verifier(&options.clients, &provider)?;
-        let config = build(&pair, verifier.clone(), &provider, &time);
-        Ok(Self {
-            options,
-            provider,
-            time,
-            pair_watch,
-            authority_watch,
-            current: RwLock::new(ActiveConfig { pair, verifier, config }),
-            fetched: AtomicU64::new(0),
-            reloads: Reloads::default(),
-        })
+        Ok(tls)
     }
 
     /// Returns the configuration for one handshake. Call it for each accepted connection; it checks the files at most
     /// once a second.
     pub fn handshake_config(&self) -> Arc<ServerConfig> {
-        self.fetched.fetch_add(1, Ordering::Relaxed);
-        self.refresh();
-        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner).config)
+        self.0.fetch()
     }
 
     /// Reloads changed files. Checks them at most once a second.
     pub fn refresh(&self) {
-        self.refresh_pair();
-        self.refresh_authority();
+        self.0.refresh();
     }
 
     /// The error of the last reload, if it failed.
     pub fn reload_failure(&self) -> Option<String> {
-        self.pair_watch.failure().or_else(|| self.authority_watch.failure())
+        self.0.failure()
     }
 
     /// Why a peer with the same settings, dialling `host`, would reject this node's certificate; `None` if it would accept it.
     pub fn refusal_by_peers(&self, client: &ClientTls, host: &str) -> Option<String> {
-        let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
-        let (own, chain) = current.pair.certified_key.cert.split_first()?;
-        let now = self.time.current_time()?;
-        let as_client =
-            current.verifier.as_ref().and_then(|it| it.verify_client_cert(own, chain, now).err());
+        let pair = self.pair();
+        let (own, chain) = pair.certified_key.cert.split_first()?;
+        let now = self.0.time.current_time()?;
+        let verifier = self.0.current().verifier.clone();
+        let as_client = verifier.and_then(|it| it.verify_client_cert(own, chain, now).err());
         as_client.or_else(|| client.refusal(own, chain, host, now)).map(|error| explain(&error))
     }
 
     /// The expiry time of the current certificate in seconds since 1970; `None` if it cannot be parsed.
     pub fn certificate_expires_at(&self) -> Option<u64> {
-        self.current.read().unwrap_or_else(PoisonError::into_inner).pair.expires_at
+        self.pair().expires_at
     }
 
     /// The certificates that this server presents, its own first.
     pub fn certificates(&self) -> Vec<CertificateFacts> {
-        let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
-        current.pair.certified_key.cert.iter().filter_map(CertificateFacts::read).collect()
+        self.pair().certified_key.cert.iter().filter_map(CertificateFacts::read).collect()
     }
 
     /// Returns the counters.
     pub fn counts(&self) -> TlsCounts {
-        TlsCounts {
-            fetched: self.fetched.load(Ordering::Relaxed),
-            reloaded: self.reloads.reloaded(),
-            failed: self.reloads.failed(),
-        }
+        self.0.counts()
     }
 
     /// The options that it was opened with.
     pub fn options(&self) -> &ServerTlsOptions {
-        &self.options
+        &self.0.options
     }
 
-    fn refresh_pair(&self) {
-        let (certificate, key) = (&self.options.certificate, &self.options.key);
-        let refresh = self.pair_watch.refresh(|| {
-            let pair = reload::load_unexpired_pair(certificate, key, &self.provider, &*self.time)?;
-            self.replace(|current| current.pair = pair);
-            Ok(())
-        });
-        self.reloads.note_pair(refresh, certificate, key);
-    }
-
-    fn refresh_authority(&self) {
-        let Some(authority) = self.options.authority() else { return };
-        let refresh = self.authority_watch.refresh(|| {
-            let verifier = reload::load_verifier(&self.options.clients, &self.provider)?;
-            self.replace(|current| current.verifier = verifier);
-            Ok(())
-        });
-        self.reloads.note_authority(refresh, authority);
-    }
-
-    fn replace(&self, change: impl FnOnce(&mut ActiveConfig)) {
-        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
-        change(&mut current);
-        current.config = build(&current.pair, current.verifier.clone(), &self.provider, &self.time);
+    fn pair(&self) -> Pair {
+        self.0.current().pair.clone().expect("a server has a certificate")
     }
 }
 
 impl fmt::Debug for ServerTls {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("ServerTls").field("options", &self.options).finish_non_exhaustive()
+        formatter.debug_struct("ServerTls").field("options", self.options()).finish_non_exhaustive()
     }
 }
 
-impl ServerTlsOptions {
-    /// The CA file, if clients are verified against one.
+impl Endpoint for ServerTlsOptions {
+    type Verifier = Option<Arc<dyn ClientCertVerifier>>;
+    type Config = ServerConfig;
+
+    fn pair_files(&self) -> Option<(&Path, &Path)> {
+        Some((&self.certificate, &self.key))
+    }
+
     fn authority(&self) -> Option<&Path> {
         match &self.clients {
             ClientCertificates::NotAsked => None,
             ClientCertificates::Required { authority, .. } => authority.as_deref(),
         }
+    }
+
+    fn load_verifier(&self, provider: &Arc<CryptoProvider>) -> Result<Self::Verifier, Error> {
+        load::load_verifier(&self.clients, provider)
+    }
+
+    fn build(
+        pair: Option<&Pair>,
+        verifier: Self::Verifier,
+        provider: &Arc<CryptoProvider>,
+        time: &Arc<dyn TimeProvider>,
+    ) -> ServerConfig {
+        let pair = pair.expect("a server has a certificate");
+        let builder = ServerConfig::builder_with_details(Arc::clone(provider), Arc::clone(time))
+            .with_safe_default_protocol_versions()
+            .expect("the default provider serves TLS 1.2 and 1.3");
+        let resolver = Arc::new(SingleCertAndKey::from(Arc::clone(&pair.certified_key)));
+        let mut config = match verifier {
+            None => builder.with_no_client_auth().with_cert_resolver(resolver),
+            Some(verifier) => {
+                let mut config =
+                    builder.with_client_cert_verifier(verifier).with_cert_resolver(resolver);
+                config.session_storage = Arc::new(NoServerSessionStorage {});
+                config.send_tls13_tickets = 0;
+                config
+            }
+        };
+        config.alpn_protocols = PROTOCOLS.iter().map(|protocol| protocol.to_vec()).collect();
+        config
     }
 }
 
@@ -262,30 +230,6 @@ impl Pair {
             _ => false,
         }
     }
-}
-
-fn build(
-    pair: &Pair,
-    verifier: Option<Arc<dyn ClientCertVerifier>>,
-    provider: &Arc<CryptoProvider>,
-    time: &Arc<dyn TimeProvider>,
-) -> Arc<ServerConfig> {
-    let builder = ServerConfig::builder_with_details(Arc::clone(provider), Arc::clone(time))
-        .with_safe_default_protocol_versions()
-        .expect("the default provider serves TLS 1.2 and 1.3");
-    let resolver = Arc::new(SingleCertAndKey::from(Arc::clone(&pair.certified_key)));
-    let mut config = match verifier {
-        None => builder.with_no_client_auth().with_cert_resolver(resolver),
-        Some(verifier) => {
-            let mut config =
-                builder.with_client_cert_verifier(verifier).with_cert_resolver(resolver);
-            config.session_storage = Arc::new(NoServerSessionStorage {});
-            config.send_tls13_tickets = 0;
-            config
-        }
-    };
-    config.alpn_protocols = PROTOCOLS.iter().map(|protocol| protocol.to_vec()).collect();
-    Arc::new(config)
 }
 
 #[cfg(test)]

@@ -1,22 +1,21 @@
 //! Builds the TLS configuration of every outgoing connection except those to object stores, whose library builds its own.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use rq_sync::lock;
 use rustls::{
-    ClientConfig, DigitallySignedStruct, Error as TlsError, SignatureScheme,
-    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    ClientConfig,
+    client::danger::ServerCertVerifier,
     crypto::{CryptoProvider, aws_lc_rs},
-    pki_types::{CertificateDer, ServerName, UnixTime},
+    pki_types::ServerName,
     sign::SingleCertAndKey,
     time_provider::{DefaultTimeProvider, TimeProvider},
 };
 
-use super::{Pair, Pem, reload, verify::RefuseAll};
+use super::{
+    Pair, Pem, load,
+    verify::{AcceptedServers, PresentedChain, ServerVerifier},
+};
 use crate::error::Error;
-
-/// Receives the certificate chain that the server presented in the latest handshake, leaf first.
-pub type PresentedChain = Arc<Mutex<Vec<CertificateDer<'static>>>>;
 
 /// Which servers a client trusts.
 #[derive(Clone, Debug, Default)]
@@ -72,26 +71,20 @@ impl OutboundTls {
     /// A certificate or key is invalid, or the system's CAs are needed and there are none.
     pub fn build(self) -> Result<ClientConfig, Error> {
         let provider = Arc::new(aws_lc_rs::default_provider());
-        let inner = match &self.trust {
-            ServerTrust::System => Some(reload::server_verifier_for(None, &provider)?),
-            ServerTrust::CaCertificates(pem) => {
-                Some(reload::server_verifier_for(Some(pem), &provider)?)
-            }
-            ServerTrust::Anyone => None,
+        let accepted = match &self.trust {
+            ServerTrust::System => load::certified_servers(None, &provider)?,
+            ServerTrust::CaCertificates(pem) => load::certified_servers(Some(pem), &provider)?,
+            ServerTrust::Anyone => AcceptedServers::All,
             ServerTrust::Nobody => {
-                let reason = "the client is configured for plain HTTP".to_owned();
-                let algorithms = provider.signature_verification_algorithms;
-                Some(Arc::new(RefuseAll::new(reason, algorithms)) as Arc<dyn ServerCertVerifier>)
+                AcceptedServers::None("the client is configured for plain HTTP".to_owned())
             }
         };
-        let parse = |(certificate, key)| reload::parse_pair(&certificate, &key, &provider);
+        let mut verifier = ServerVerifier::new(accepted, &provider);
+        verifier.server_name = self.server_name;
+        verifier.presented = self.presented;
+
+        let parse = |(certificate, key)| load::parse_pair(&certificate, &key, &provider);
         let pair = self.identity.map(parse).transpose()?;
-        let verifier = OutboundVerifier {
-            inner,
-            server_name: self.server_name,
-            presented: self.presented,
-            schemes: provider.signature_verification_algorithms.supported_schemes(),
-        };
         let time = Arc::new(DefaultTimeProvider);
         Ok(client_config(pair.as_ref(), Arc::new(verifier), &provider, time))
     }
@@ -115,60 +108,5 @@ pub(super) fn client_config(
             let certified_key = Arc::clone(&pair.certified_key);
             builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified_key)))
         }
-    }
-}
-
-/// Applies the options of [`OutboundTls`] around another verifier.
-#[derive(Debug)]
-struct OutboundVerifier {
-    /// `None` trusts anyone. Handshake signatures are then not checked either: any key would do, and the check fails for
-    /// certificates that rustls cannot parse, such as X.509 version 1.
-    inner: Option<Arc<dyn ServerCertVerifier>>,
-    server_name: Option<ServerName<'static>>,
-    presented: Option<PresentedChain>,
-    schemes: Vec<SignatureScheme>,
-}
-
-impl ServerCertVerifier for OutboundVerifier {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, TlsError> {
-        if let Some(presented) = &self.presented {
-            let chain = [end_entity].into_iter().chain(intermediates);
-            let chain = chain.map(|certificate| certificate.clone().into_owned()).collect();
-            *lock(presented) = chain;
-        }
-        let Some(inner) = &self.inner else { return Ok(ServerCertVerified::assertion()) };
-        let name = self.server_name.as_ref().unwrap_or(server_name);
-        inner.verify_server_cert(end_entity, intermediates, name, ocsp_response, now)
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, TlsError> {
-        let Some(inner) = &self.inner else { return Ok(HandshakeSignatureValid::assertion()) };
-        inner.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, TlsError> {
-        let Some(inner) = &self.inner else { return Ok(HandshakeSignatureValid::assertion()) };
-        inner.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.schemes.clone()
     }
 }

@@ -1,214 +1,177 @@
-//! Loads certificates, keys and CA certificates into the types of rustls.
-//!
-//! Everything is read and checked before anything is returned; a half-written file is an error.
+//! Keeps the TLS configuration of a server or a client up to date with its files.
 
 use std::{
     path::Path,
     sync::{
-        Arc,
+        Arc, PoisonError, RwLock, RwLockReadGuard,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 use rustls::{
-    CertificateError, RootCertStore,
-    client::{WebPkiServerVerifier, danger::ServerCertVerifier},
-    crypto::CryptoProvider,
-    server::{WebPkiClientVerifier, danger::ClientCertVerifier},
-    sign::CertifiedKey,
+    crypto::{CryptoProvider, aws_lc_rs},
     time_provider::TimeProvider,
 };
 
+use super::{Pair, TlsCounts, load};
 use crate::{
     error::Error,
-    tls::{
-        ClientCertificates, Pair, Pem,
-        explain::explain,
-        leaf,
-        verify::{ClientVerifier, PinnedCertificates, ServerVerifier},
-    },
-    watch::Refresh,
+    watch::{Refresh, Watch},
 };
 
-/// Counts and logs the results of reloads.
-#[derive(Debug, Default)]
-pub(crate) struct Reloads {
+/// The options of a server or a client: its files, and how they become a configuration.
+pub(super) trait Endpoint {
+    /// Verifies the certificates of peers.
+    type Verifier: Clone;
+    type Config;
+
+    /// The files of the endpoint's own certificate and key.
+    fn pair_files(&self) -> Option<(&Path, &Path)>;
+
+    /// The CA file, if peers are verified against one.
+    fn authority(&self) -> Option<&Path>;
+
+    fn load_verifier(&self, provider: &Arc<CryptoProvider>) -> Result<Self::Verifier, Error>;
+
+    fn build(
+        pair: Option<&Pair>,
+        verifier: Self::Verifier,
+        provider: &Arc<CryptoProvider>,
+        time: &Arc<dyn TimeProvider>,
+    ) -> Self::Config;
+}
+
+/// The configuration of an endpoint. Its certificate and its CA file are reloaded independently.
+pub(super) struct Reloader<E: Endpoint> {
+    pub(super) options: E,
+    pub(super) time: Arc<dyn TimeProvider>,
+    provider: Arc<CryptoProvider>,
+    pair_watch: Watch,
+    authority_watch: Watch,
+    current: RwLock<ActiveConfig<E>>,
+    fetched: AtomicU64,
     reloaded: AtomicU64,
     failed: AtomicU64,
 }
 
-impl Reloads {
-    pub(crate) fn reloaded(&self) -> u64 {
-        self.reloaded.load(Ordering::Relaxed)
+/// The configuration currently in use.
+pub(super) struct ActiveConfig<E: Endpoint> {
+    pub(super) pair: Option<Pair>,
+    pub(super) verifier: E::Verifier,
+    config: Arc<E::Config>,
+}
+
+impl<E: Endpoint> Reloader<E> {
+    /// Loads the files, which are then checked at most once per `interval`.
+    pub(super) fn open(
+        options: E,
+        interval: Duration,
+        time: Arc<dyn TimeProvider>,
+    ) -> Result<Self, Error> {
+        let files = options.pair_files();
+        let paths = files.into_iter().flat_map(|(certificate, key)| [certificate, key]);
+        let pair_watch = Watch::new(paths.map(Path::to_owned).collect(), interval);
+        let authority = options.authority().map(Path::to_owned);
+        let authority_watch = Watch::new(authority.into_iter().collect(), interval);
+
+        let provider = Arc::new(aws_lc_rs::default_provider());
+        let pair = files.map(|(certificate, key)| load::load_pair(certificate, key, &provider));
+        let pair = pair.transpose()?;
+        let verifier = options.load_verifier(&provider)?;
+        let config = Arc::new(E::build(pair.as_ref(), verifier.clone(), &provider, &time));
+        Ok(Self {
+            options,
+            time,
+            provider,
+            pair_watch,
+            authority_watch,
+            current: RwLock::new(ActiveConfig { pair, verifier, config }),
+            fetched: AtomicU64::new(0),
+            reloaded: AtomicU64::new(0),
+            failed: AtomicU64::new(0),
+        })
     }
 
-    pub(crate) fn failed(&self) -> u64 {
-        self.failed.load(Ordering::Relaxed)
+    pub(super) fn current(&self) -> RwLockReadGuard<'_, ActiveConfig<E>> {
+        self.current.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn note_pair(&self, refresh: Refresh<Error>, certificate: &Path, key: &Path) {
-        match refresh {
-            Refresh::Unchanged => {}
-            Refresh::Loaded => {
-                self.reloaded.fetch_add(1, Ordering::Relaxed);
+    /// Returns the configuration for one handshake, after checking the files.
+    pub(super) fn fetch(&self) -> Arc<E::Config> {
+        self.fetched.fetch_add(1, Ordering::Relaxed);
+        self.refresh();
+        Arc::clone(&self.current().config)
+    }
+
+    /// Reloads changed files.
+    pub(super) fn refresh(&self) {
+        if let Some((certificate, key)) = self.options.pair_files() {
+            let refresh = self.pair_watch.refresh(|| {
+                let pair =
+                    load::load_unexpired_pair(certificate, key, &self.provider, &*self.time)?;
+                self.replace(|current| current.pair = Some(pair));
                 let (certificate, key) = (certificate.display(), key.display());
                 tracing::info!(
                     component = "cert-reloader",
                     "reloading certificate at {certificate} and key at {key}"
                 );
-            }
-            Refresh::Failed(error) => {
-                self.failed.fetch_add(1, Ordering::Relaxed);
-                tracing::error!(
-                    component = "cert-reloader",
-                    "failed to reload certificate ({error}), the previous one stays in use"
-                );
-            }
+                Ok(())
+            });
+            self.record(refresh, "certificate", "one stays");
         }
-    }
 
-    pub(crate) fn note_authority(&self, refresh: Refresh<Error>, authority: &Path) {
-        match refresh {
-            Refresh::Unchanged => {}
-            Refresh::Loaded => {
-                self.reloaded.fetch_add(1, Ordering::Relaxed);
+        if let Some(authority) = self.options.authority() {
+            let refresh = self.authority_watch.refresh(|| {
+                let verifier = self.options.load_verifier(&self.provider)?;
+                self.replace(|current| current.verifier = verifier);
                 let authority = authority.display();
                 tracing::info!(
                     component = "cert-reloader",
                     "reloading CA certificates at {authority}"
                 );
+                Ok(())
+            });
+            self.record(refresh, "CA certificates", "ones stay");
+        }
+    }
+
+    /// The error of the last reload, if it failed.
+    pub(super) fn failure(&self) -> Option<String> {
+        self.pair_watch.failure().or_else(|| self.authority_watch.failure())
+    }
+
+    pub(super) fn counts(&self) -> TlsCounts {
+        TlsCounts {
+            fetched: self.fetched.load(Ordering::Relaxed),
+            reloaded: self.reloaded.load(Ordering::Relaxed),
+            failed: self.failed.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Changes the certificate or the verifier, and rebuilds the configuration.
+    pub(super) fn replace(&self, change: impl FnOnce(&mut ActiveConfig<E>)) {
+        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+        change(&mut current);
+        let verifier = current.verifier.clone();
+        current.config =
+            Arc::new(E::build(current.pair.as_ref(), verifier, &self.provider, &self.time));
+    }
+
+    /// Counts a reload of `subject`, and logs its failure.
+    fn record(&self, refresh: Refresh<Error>, subject: &str, stays: &str) {
+        match refresh {
+            Refresh::Unchanged => {}
+            Refresh::Loaded => {
+                self.reloaded.fetch_add(1, Ordering::Relaxed);
             }
             Refresh::Failed(error) => {
                 self.failed.fetch_add(1, Ordering::Relaxed);
                 tracing::error!(
                     component = "cert-reloader",
-                    "failed to reload CA certificates ({error}), the previous ones stay in use"
+                    "failed to reload {subject} ({error}), the previous {stays} in use"
                 );
             }
         }
     }
-}
-
-/// Like [`load_pair`], for a reload: a certificate that has expired or is not valid yet is an error.
-pub(crate) fn load_unexpired_pair(
-    certificate: &Path,
-    key: &Path,
-    provider: &CryptoProvider,
-    time: &dyn TimeProvider,
-) -> Result<Pair, Error> {
-    let pair = load_pair(certificate, key, provider)?;
-    let checked =
-        time.current_time().map(|now| leaf::check_time(&pair.certified_key.cert[0], now.as_secs()));
-    let reason = match checked {
-        Some(Err(CertificateError::Expired)) => "it has expired",
-        Some(Err(CertificateError::NotValidYet)) => {
-            "it is not valid yet; it will be loaded once it is"
-        }
-        _ => return Ok(pair),
-    };
-    Err(Error::BadCertificate { path: certificate.to_owned(), reason: reason.to_owned() })
-}
-
-/// Builds the verifier of server certificates. It trusts those that the CA file lists or that its CAs signed; without a
-/// file it uses the system's CAs.
-///
-/// # Errors
-/// The file cannot be used, or the system has no trusted CAs.
-pub fn server_verifier(
-    authority: Option<&Path>,
-    provider: &Arc<CryptoProvider>,
-) -> Result<Arc<dyn ServerCertVerifier>, Error> {
-    server_verifier_for(authority.map(Pem::read).transpose()?.as_ref(), provider)
-}
-
-/// Like [`server_verifier`], for CA certificates that were already read.
-pub(super) fn server_verifier_for(
-    authority: Option<&Pem>,
-    provider: &Arc<CryptoProvider>,
-) -> Result<Arc<dyn ServerCertVerifier>, Error> {
-    let (roots, pinned) = match authority {
-        Some(pem) => load_authority(pem)?,
-        None => (system_roots()?, PinnedCertificates::default()),
-    };
-    let inner = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider))
-        .build()
-        .map_err(|error| Error::NoAuthority { reason: error.to_string() })?;
-    Ok(Arc::new(ServerVerifier { inner, pinned }))
-}
-
-/// Loads a certificate chain and its key, and checks that they belong together.
-pub(crate) fn load_pair(
-    certificate: &Path,
-    key: &Path,
-    provider: &CryptoProvider,
-) -> Result<Pair, Error> {
-    parse_pair(&Pem::read(certificate)?, &Pem::read(key)?, provider)
-}
-
-/// Like [`load_pair`], for PEM text that was already read.
-pub(super) fn parse_pair(
-    certificate: &Pem,
-    key: &Pem,
-    provider: &CryptoProvider,
-) -> Result<Pair, Error> {
-    let (chain, private_key) = (certificate.certificates()?, key.private_key()?);
-    let expires_at = leaf::expires_at(&chain[0]);
-    let certified_key =
-        CertifiedKey::from_der(chain, private_key, provider).map_err(|error| Error::BadPair {
-            certificate: certificate.origin.clone(),
-            key: key.origin.clone(),
-            reason: explain(&error),
-        })?;
-    Ok(Pair { certified_key: Arc::new(certified_key), expires_at })
-}
-
-/// Builds the verifier of client certificates; `None` if clients need none.
-pub(crate) fn load_verifier(
-    clients: &ClientCertificates,
-    provider: &Arc<CryptoProvider>,
-) -> Result<Option<Arc<dyn ClientCertVerifier>>, Error> {
-    let (authority, common_name) = match clients {
-        ClientCertificates::NotAsked => return Ok(None),
-        ClientCertificates::Required { authority, common_name } => (authority, common_name),
-    };
-    let (roots, pinned) = match authority {
-        Some(path) => load_authority(&Pem::read(path)?)?,
-        None => (system_roots()?, PinnedCertificates::default()),
-    };
-    let mut builder =
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider));
-    if authority.is_none() {
-        // Listing a hundred public CAs would only make the handshake larger.
-        builder = builder.clear_root_hint_subjects();
-    }
-    let inner =
-        builder.build().map_err(|error| Error::NoAuthority { reason: error.to_string() })?;
-    Ok(Some(Arc::new(ClientVerifier::new(inner, pinned, common_name.clone()))))
-}
-
-fn load_authority(pem: &Pem) -> Result<(RootCertStore, PinnedCertificates), Error> {
-    let mut roots = RootCertStore::empty();
-    let certificates = pem.certificates()?;
-    for certificate in &certificates {
-        roots.add(certificate.clone()).map_err(|error| Error::BadCertificate {
-            path: pem.origin.clone(),
-            reason: error.to_string(),
-        })?;
-    }
-    Ok((roots, PinnedCertificates::new(certificates)))
-}
-
-/// Loads the system's CA certificates, or those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name.
-fn system_roots() -> Result<RootCertStore, Error> {
-    let found = rustls_native_certs::load_native_certs();
-    let mut roots = RootCertStore::empty();
-    let (usable, _unusable) = roots.add_parsable_certificates(found.certs);
-    if usable == 0 {
-        let reason = match found.errors.first() {
-            Some(error) => error.to_string(),
-            None => "the system has no CA certificates".to_owned(),
-        };
-        return Err(Error::NoAuthority { reason });
-    }
-    Ok(roots)
 }

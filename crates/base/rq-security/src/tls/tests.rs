@@ -9,6 +9,8 @@ use rcgen::{
 use rustls::{
     ClientConfig, ClientConnection, Error as TlsError, PeerIncompatible, ProtocolVersion,
     RootCertStore, ServerConnection, SupportedProtocolVersion,
+    client::danger::ServerCertVerifier as _,
+    crypto::aws_lc_rs,
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject as _},
     version::{TLS12, TLS13},
 };
@@ -318,7 +320,8 @@ fn a_pinned_certificate_is_trusted_until_it_expires() {
         let path = directory.path().join("ca.pem");
         fs::write(&path, certificate.pem()).unwrap();
         let now = In2030.current_time().unwrap();
-        let verifier = server_verifier(Some(&path), &provider).unwrap();
+        let accepted = load::certified_servers(Some(&Pem::read(&path).unwrap()), &provider);
+        let verifier = verify::ServerVerifier::new(accepted.unwrap(), &provider);
         let verify = |host: &'static str| {
             let name = host.try_into().unwrap();
             verifier.verify_server_cert(certificate.der(), &[], &name, &[], now)
@@ -326,7 +329,7 @@ fn a_pinned_certificate_is_trusted_until_it_expires() {
         assert_eq!(verify("localhost").is_ok(), believed);
         assert!(verify("elsewhere").is_err());
         let clients = ClientCertificates::Required { authority: Some(path), common_name: None };
-        let verifier = reload::load_verifier(&clients, &provider).unwrap().unwrap();
+        let verifier = load::load_verifier(&clients, &provider).unwrap().unwrap();
         assert_eq!(verifier.verify_client_cert(certificate.der(), &[], now).is_ok(), believed);
     }
 }
@@ -350,7 +353,7 @@ fn errors_name_the_type_of_an_unsupported_key() {
     ] {
         fs::write(&files[1], key).unwrap();
         let error =
-            reload::load_pair(&files[0], &files[1], &aws_lc_rs::default_provider()).err().unwrap();
+            load::load_pair(&files[0], &files[1], &aws_lc_rs::default_provider()).err().unwrap();
         assert!(error.to_string().contains(expected), "{error}");
     }
 }

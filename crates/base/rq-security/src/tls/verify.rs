@@ -1,14 +1,21 @@
 //! Certificate verifiers that extend the web PKI rules: a required common name, pinned certificates, or no verification.
 
-use std::{fmt, sync::Arc};
+use std::{
+    fmt,
+    sync::{Arc, Mutex},
+};
 
+use rq_sync::lock;
 use rustls::{
     DigitallySignedStruct, DistinguishedName, Error, OtherError, SignatureScheme,
     client::{
+        WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_name,
     },
-    crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
+    crypto::{
+        CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
+    },
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::{
         ParsedCertificate,
@@ -129,11 +136,39 @@ impl PinnedCertificates {
     }
 }
 
-/// Trusts the servers that `inner` trusts, and those that present a pinned certificate for their name.
+/// Receives the certificate chain that the server presented in the latest handshake, leaf first.
+pub type PresentedChain = Arc<Mutex<Vec<CertificateDer<'static>>>>;
+
+/// The servers that a [`ServerVerifier`] accepts.
+#[derive(Debug)]
+pub(crate) enum AcceptedServers {
+    /// Those that the web PKI rules accept, and those that present a pinned certificate for their name.
+    Certified(Arc<WebPkiServerVerifier>, PinnedCertificates),
+    /// Those that hold the key of their certificate, even of a CA certificate.
+    KeyHolders,
+    /// All. Handshake signatures are not checked either: any key would do, and the check fails for
+    /// certificates that rustls cannot parse, such as X.509 version 1.
+    All,
+    /// None, for this reason.
+    None(String),
+}
+
+/// Verifies the servers of all outgoing connections.
 #[derive(Debug)]
 pub(crate) struct ServerVerifier {
-    pub(crate) inner: Arc<dyn ServerCertVerifier>,
-    pub(crate) pinned: PinnedCertificates,
+    accepted: AcceptedServers,
+    algorithms: WebPkiSupportedAlgorithms,
+    /// The name that certificates must match, instead of the dialled host.
+    pub(crate) server_name: Option<ServerName<'static>>,
+    /// Records each server's chain, whether or not it is accepted.
+    pub(crate) presented: Option<PresentedChain>,
+}
+
+impl ServerVerifier {
+    pub(crate) fn new(accepted: AcceptedServers, provider: &CryptoProvider) -> Self {
+        let algorithms = provider.signature_verification_algorithms;
+        Self { accepted, algorithms, server_name: None, presented: None }
+    }
 }
 
 impl ServerCertVerifier for ServerVerifier {
@@ -145,17 +180,24 @@ impl ServerCertVerifier for ServerVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let verified = self.inner.verify_server_cert(
-            end_entity,
-            intermediates,
-            server_name,
-            ocsp_response,
-            now,
-        );
+        if let Some(presented) = &self.presented {
+            let chain = [end_entity].into_iter().chain(intermediates);
+            *lock(presented) = chain.map(|certificate| certificate.clone().into_owned()).collect();
+        }
+
+        let (web_pki, pinned) = match &self.accepted {
+            AcceptedServers::Certified(web_pki, pinned) => (web_pki, pinned),
+            AcceptedServers::KeyHolders | AcceptedServers::All => {
+                return Ok(ServerCertVerified::assertion());
+            }
+            AcceptedServers::None(reason) => return Err(Error::General(reason.clone())),
+        };
+        let name = self.server_name.as_ref().unwrap_or(server_name);
+        let verified =
+            web_pki.verify_server_cert(end_entity, intermediates, name, ocsp_response, now);
         verified.or_else(|error| {
-            self.pinned.check(end_entity, now, error)?;
-            let certificate = ParsedCertificate::try_from(end_entity)?;
-            verify_server_name(&certificate, server_name)?;
+            pinned.check(end_entity, now, error)?;
+            verify_server_name(&ParsedCertificate::try_from(end_entity)?, name)?;
             Ok(ServerCertVerified::assertion())
         })
     }
@@ -166,7 +208,10 @@ impl ServerCertVerifier for ServerVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.inner.verify_tls12_signature(message, certificate, signature)
+        if matches!(self.accepted, AcceptedServers::All) {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -175,11 +220,14 @@ impl ServerCertVerifier for ServerVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.inner.verify_tls13_signature(message, certificate, signature)
+        if matches!(self.accepted, AcceptedServers::All) {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.inner.supported_verify_schemes()
+        self.algorithms.supported_schemes()
     }
 }
 
@@ -201,86 +249,4 @@ impl std::error::Error for WrongCommonName {}
 
 fn wrong_name(required: &str) -> Error {
     Error::Other(OtherError(Arc::new(WrongCommonName(required.to_owned()))))
-}
-
-/// Accepts any server certificate, even a CA certificate, as long as the server holds its key.
-#[derive(Debug)]
-pub(crate) struct AcceptAny {
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl AcceptAny {
-    pub(crate) fn new(algorithms: WebPkiSupportedAlgorithms) -> Self {
-        Self { algorithms }
-    }
-}
-
-/// Rejects every server certificate, because there are no CA certificates to verify it with.
-#[derive(Debug)]
-pub(crate) struct RefuseAll {
-    reason: String,
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl RefuseAll {
-    pub(crate) fn new(reason: String, algorithms: WebPkiSupportedAlgorithms) -> Self {
-        Self { reason, algorithms }
-    }
-}
-
-/// The handshake signature checks that [`AcceptAny`] and [`RefuseAll`] share.
-macro_rules! verify_signatures {
-    () => {
-        fn verify_tls12_signature(
-            &self,
-            message: &[u8],
-            certificate: &CertificateDer<'_>,
-            signature: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            verify_tls12_signature(message, certificate, signature, &self.algorithms)
-        }
-
-        fn verify_tls13_signature(
-            &self,
-            message: &[u8],
-            certificate: &CertificateDer<'_>,
-            signature: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            verify_tls13_signature(message, certificate, signature, &self.algorithms)
-        }
-
-        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-            self.algorithms.supported_schemes()
-        }
-    };
-}
-
-impl ServerCertVerifier for AcceptAny {
-    fn verify_server_cert(
-        &self,
-        _end_entity: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _server_name: &ServerName<'_>,
-        _ocsp_response: &[u8],
-        _now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    verify_signatures!();
-}
-
-impl ServerCertVerifier for RefuseAll {
-    fn verify_server_cert(
-        &self,
-        _end_entity: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _server_name: &ServerName<'_>,
-        _ocsp_response: &[u8],
-        _now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        Err(Error::General(self.reason.clone()))
-    }
-
-    verify_signatures!();
 }
