@@ -12,7 +12,6 @@ pub mod level;
 pub mod previous_passwords;
 pub mod profile;
 pub mod settings;
-mod toml_comments;
 
 mod directories;
 mod passwords;

@@ -10,6 +10,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use toml_edit::{DocumentMut, Item, Table, TableLike, Value};
 
 pub use crate::directories::folder;
 use crate::{
@@ -76,8 +77,7 @@ impl Profiles {
             Failure::new(Exit::Usage, "no directory for profiles: set HOME or XDG_CONFIG_HOME")
         })?;
         let text = toml::to_string(self).expect("profiles contain only strings and lists");
-        let text =
-            crate::toml_comments::carry_over(&fs::read_to_string(&path).unwrap_or_default(), &text);
+        let text = edited(&rq_text::read_file(&path).unwrap_or_default(), &text);
         let folder = path.parent().expect("the path has a parent");
         let write = || {
             fs::create_dir_all(folder)?;
@@ -194,4 +194,73 @@ fn shared_files(folder: &Path) -> Vec<PathBuf> {
     files.retain(|file| fs::File::open(file).is_ok());
     files.insert(0, folder.join(FILE));
     files
+}
+
+/// Edits the document `old` so that it has the values of `new`, and keeps its comments and layout.
+fn edited(old: &str, new: &str) -> String {
+    // The comments at the top describe the file, so they outlive the item that follows them.
+    let is_comment = |line: &&str| line.trim().is_empty() || line.trim_start().starts_with('#');
+    let heading: String = old.split_inclusive('\n').take_while(is_comment).collect();
+    let mut document: DocumentMut = old[heading.len()..].parse().unwrap_or_default();
+
+    let new: DocumentMut = new.parse().expect("serialized profiles are valid TOML");
+    update(document.as_table_mut(), new.as_table());
+    let line_end = if heading.is_empty() || heading.ends_with('\n') { "" } else { "\n" };
+    format!("{heading}{line_end}{document}")
+}
+
+/// Gives `table` the keys and values of `new`. An unchanged value keeps its text.
+fn update(table: &mut dyn TableLike, new: &Table) {
+    let keys: Vec<_> = table.iter().map(|(key, _)| key.to_owned()).collect();
+    for key in keys.iter().filter(|key| !new.contains_key(key)) {
+        table.remove(key);
+    }
+
+    let parsed = |value: &Value| value.clone().decorated("", "").to_string().parse::<toml::Value>();
+    for (key, item) in new {
+        match (table.get_mut(key), item) {
+            (Some(old), Item::Table(new)) if old.is_table_like() => {
+                update(old.as_table_like_mut().expect("the item is a table"), new);
+            }
+            (Some(Item::Value(old)), Item::Value(new)) => {
+                if parsed(old) != parsed(new) {
+                    let comments = old.decor().clone();
+                    *old = new.clone();
+                    *old.decor_mut() = comments;
+                }
+            }
+            (_, Item::Table(new)) => {
+                // A clone would keep its position in the other document.
+                let mut added = Table::new();
+                added.set_implicit(new.is_implicit());
+                update(&mut added, new);
+                table.insert(key, Item::Table(added));
+            }
+            _ => drop(table.insert(key, item.clone())),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_edit_keeps_the_comments_of_the_remaining_items() {
+        let old = "# mine\n[p.a] # first\n# who\nuser = 'a#b' # old\nhosts = [\n 'x', # near\n]\n\n# gone\n[p.b]\nuser = 'b'\n# end\n";
+        let new = "[p.a]\nhosts = [\"x\"]\nuser = \"c\"\n\n[p.c]\nuser = \"b\"\n";
+        let expected = "# mine\n[p.a] # first\n# who\nuser = \"c\" # old\nhosts = [\n 'x', # near\n]\n\n[p.c]\nuser = \"b\"\n# end\n";
+        assert_eq!(edited(old, new), expected);
+    }
+
+    #[test]
+    fn an_edit_gives_the_new_values_whatever_the_old_layout() {
+        let new = "current = \"b\"\n[p.a]\nuser = \"x\"\n[p.b]\nhosts = [\"h\"]\n[p.empty]\n";
+        for old in
+            ["", "# only", "p = { a = { user = 'y' } }", "p.a.user = 'y'", "[p]\r\nz = {}\r\n"]
+        {
+            let text = edited(old, new);
+            assert_eq!(text.parse::<toml::Table>(), new.parse(), "{text}");
+        }
+    }
 }
