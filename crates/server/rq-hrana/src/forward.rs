@@ -44,7 +44,7 @@ pub(crate) fn encode_request(call: &HranaRequest, response_bytes_max: usize) -> 
     let Caller { route, level, may_write, releases_lock, holds_lock, begin } = &call.caller;
     let head = RequestHead {
         is_cursor: call.form == Form::Cursor,
-        level: level.as_str().to_owned(),
+        level: level.name().to_owned(),
         may_write: *may_write,
         releases_lock: *releases_lock,
         holds_lock: *holds_lock,
@@ -70,7 +70,7 @@ pub(crate) fn decode_request(
     let levels = [Level::None, Level::Weak, Level::Linearizable, Level::Strong];
     let caller = Caller {
         route: Route { credentials, forward: true, timeout: head.timeout, retries: 0 },
-        level: levels.into_iter().find(|level| level.as_str() == head.level)?,
+        level: levels.into_iter().find(|level| level.name() == head.level)?,
         may_write: may_write && head.may_write,
         releases_lock: head.releases_lock,
         holds_lock: head.holds_lock,

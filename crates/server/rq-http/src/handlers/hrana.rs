@@ -233,7 +233,7 @@ fn level(call: &HttpCall<'_>) -> Result<Level, String> {
         return Ok(Level::Linearizable);
     };
     let levels = [Level::None, Level::Weak, Level::Linearizable, Level::Strong];
-    let level = levels.into_iter().find(|it| name.eq_ignore_ascii_case(it.as_str().as_bytes()));
+    let level = levels.into_iter().find(|it| name.eq_ignore_ascii_case(it.name().as_bytes()));
     level.ok_or_else(|| "the level must be none, weak, linearizable or strong".to_owned())
 }
 

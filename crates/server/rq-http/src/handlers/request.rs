@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::Method;
-use rq_api::{headers, params::Level as AskedLevel};
+use rq_api::headers;
 use rq_node::{AcceptedRequest, Error, Level, Node, Request, RequestKind, Route};
 use rq_sql::Statement;
 
@@ -150,13 +150,7 @@ fn request(call: &HttpCall<'_>, kind: RequestKind, statements: Vec<Statement>) -
         kind,
         statements,
         transaction: params.transaction,
-        level: match params.level {
-            AskedLevel::None => Level::None,
-            AskedLevel::Weak => Level::Weak,
-            AskedLevel::Linearizable => Level::Linearizable,
-            AskedLevel::Strong => Level::Strong,
-            AskedLevel::Auto => Level::Auto,
-        },
+        level: params.level,
         freshness: params.freshness.positive(),
         freshness_strict: params.freshness_strict,
         linearizable_timeout: params.linearizable_timeout.positive().unwrap_or(Duration::ZERO),

@@ -31,7 +31,7 @@ pub(crate) async fn running(call: &HttpCall<'_>) -> Reply {
         let read = |read: RunningRead| bodies::RunningRead {
             id: read.id,
             seconds: read.time.as_secs_f64(),
-            level: read.level.as_str().to_owned(),
+            level: read.level.name().to_owned(),
             sql: read.sql,
             user: read.user,
             client: read.client,

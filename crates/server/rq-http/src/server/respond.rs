@@ -258,7 +258,7 @@ impl CommonHeaders {
             }
         }
         if let Some(level) = reply.level {
-            headers.insert(X_RQ_LEVEL, HeaderValue::from_static(level.as_str()));
+            headers.insert(X_RQ_LEVEL, HeaderValue::from_static(level.name()));
         }
         if let Some(seconds) = reply.retry_after {
             headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));

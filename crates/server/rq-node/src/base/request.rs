@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rq_api::error::Code;
+pub use rq_api::params::Level;
 use rq_sql::classify::Refusal;
 use rq_sql::{
     Statement, classify,
@@ -56,22 +57,6 @@ pub enum RequestKind {
     Unified,
 }
 
-/// How fresh a read must be. `man/consistency.md` says what each level promises.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum Level {
-    /// This node's data, whatever its age.
-    None,
-    /// The data of the node that believes it is the leader.
-    #[default]
-    Weak,
-    /// Everything acknowledged before the read began is seen.
-    Linearizable,
-    /// Like `Linearizable`, but enforced by writing an entry to the log.
-    Strong,
-    /// Weak on a voter, none on a read replica.
-    Auto,
-}
-
 /// How a request was served.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceReport {
@@ -104,19 +89,6 @@ impl Request {
         requests.add(1);
         if self.transaction {
             transactions.add(1);
-        }
-    }
-}
-
-impl Level {
-    /// The name of the level in the HTTP API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::None => "none",
-            Self::Weak => "weak",
-            Self::Linearizable => "linearizable",
-            Self::Strong => "strong",
-            Self::Auto => "auto",
         }
     }
 }
