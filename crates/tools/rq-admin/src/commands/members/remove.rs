@@ -63,17 +63,8 @@ pub(super) async fn remove(
     if let Some(warning) = last_copy_of_history(cluster, member) {
         rq_terminal::terminal::warn(&warning);
     }
-    let mut requests = leader::requests_to_leave(member);
     let action = if force { MemberAction::ForceRemove } else { MemberAction::Remove };
-    requests.push(rated.describe(name, action));
-    if !context
-        .agree_connected(
-            &format!("This {change}"),
-            Some(&danger_of_losing(cluster, name)),
-            &requests,
-        )
-        .await?
-    {
+    if !agree_to_leave(context, rated, name, action, &change).await? {
         return Ok(Attempt::Done(()));
     }
     if let outdated @ Attempt::Outdated(_) = rated.submit(context, client, name, action).await? {
@@ -107,4 +98,18 @@ pub(super) async fn remove(
             json!({ "removed": name, "voters": after.voters, "voters_needed": after.needed() }),
         )
         .map(Attempt::Done)
+}
+
+/// Asks for consent to a removal or a demotion, which `change` describes.
+pub(super) async fn agree_to_leave(
+    context: &Context,
+    rated: &RatedCluster,
+    name: &str,
+    action: MemberAction,
+    change: &str,
+) -> Result<bool, Failure> {
+    let mut requests = leader::requests_to_leave(rated.cluster.member(name)?);
+    requests.push(rated.describe(name, action));
+    let danger = danger_of_losing(&rated.cluster, name);
+    context.agree_connected(&format!("This {change}"), Some(&danger), &requests).await
 }

@@ -11,9 +11,9 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{
-    leader,
-    membership::{danger_of_losing, quorum_advice, wait},
+    membership::{quorum_advice, wait},
     rating::{Attempt, RatedCluster, roles_unsupported},
+    remove::agree_to_leave,
 };
 use crate::{Context, cli::NodeState, cluster::ClusterRequests as _, rqlite::RqliteNode};
 
@@ -85,16 +85,7 @@ pub(super) async fn demote(
         let message = format!("this {change}. Writes would stop: {}", quorum_advice(cluster, name));
         return Err(Failure::new(Exit::Refused, message));
     }
-    let mut requests = leader::requests_to_leave(member);
-    requests.push(rated.describe(name, MemberAction::Demote));
-    if !context
-        .agree_connected(
-            &format!("This {change}"),
-            Some(&danger_of_losing(cluster, name)),
-            &requests,
-        )
-        .await?
-    {
+    if !agree_to_leave(context, rated, name, MemberAction::Demote, &change).await? {
         return Ok(Attempt::Done(()));
     }
     // Do not transfer leadership for a change that cannot follow.
