@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rq_client::{Parameter, Statement, Value};
 use rq_sql::{
     ValueRef,
-    literal::readable,
+    literal::{decode_hex, readable},
     token::{TokenKind, tokens},
 };
 use rq_terminal::failure::{Exit, Failure};
@@ -90,7 +90,9 @@ pub(crate) fn value(text: &str) -> Value {
     let mut found = tokens(text);
     if let (Some(token), None) = (found.next(), found.next()) {
         match token.kind {
-            TokenKind::Blob => return Value::Blob(bytes(&text[2..text.len() - 1])),
+            TokenKind::Blob => {
+                return Value::Blob(decode_hex(&text[2..text.len() - 1]).unwrap_or_default());
+            }
             TokenKind::String => return Value::text(token.name().unwrap_or_default()),
             TokenKind::Word if token.is_word("null") => return Value::Null,
             _ => {}
@@ -118,12 +120,6 @@ pub(crate) fn show(value: &Value) -> String {
         }
         _ => readable(value.as_ref()),
     }
-}
-
-fn bytes(digits: &str) -> Vec<u8> {
-    let pairs = digits.as_bytes().chunks_exact(2);
-    let byte = |pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap_or("0"), 16);
-    pairs.map(|pair| byte(pair).unwrap_or_default()).collect()
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use rq_admin::cli::unless_accidental_help;
 use rq_terminal::settings::Settings;
 
 use crate::{cli::Cli, output::mode::Mode};
+use rq_api::params::percent_encode;
 
 /// The program name that turns the emulation on.
 const NAME: &str = "rqlite";
@@ -100,7 +101,7 @@ fn hosts(flags: &RqliteFlags) -> Vec<String> {
     // Escape the credentials, so that the URL can carry any character.
     let user = flags.user.as_ref().map(|user| {
         let (user, password) = user.split_once(':').unwrap_or((user, ""));
-        format!("{}:{}@", escaped(user), escaped(password))
+        format!("{}:{}@", percent_encode(user), percent_encode(password))
     });
     let user = user.unwrap_or_default();
     let prefix = flags.prefix.trim_matches('/');
@@ -111,10 +112,6 @@ fn hosts(flags: &RqliteFlags) -> Vec<String> {
             format!("{scheme}://{user}{}/{prefix}", host.trim_end_matches('/'))
         })
         .collect()
-}
-
-fn escaped(text: &str) -> String {
-    text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
 /// Parses a duration. As in rqlite's shell, a number without a unit counts seconds.

@@ -102,8 +102,7 @@ impl Hasher {
     /// Returns the digest of all chunks.
     pub fn finish(self) -> Digest {
         let hash = self.context.finish();
-        let hex: Vec<_> = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-        Digest { bytes: self.bytes, sha256: hex.concat() }
+        Digest { bytes: self.bytes, sha256: data_encoding::HEXLOWER.encode(hash.as_ref()) }
     }
 }
 

@@ -7,6 +7,9 @@ mod encode;
 
 use std::borrow::Cow;
 
+use percent_encoding::percent_decode_str;
+
+pub use self::encode::percent_encode;
 use crate::{duration::GoDuration, json};
 
 /// All parameters of a request.
@@ -394,27 +397,14 @@ fn is_broken(text: &str) -> Result<bool, ParamsError> {
 }
 
 fn unescape(text: &str) -> Result<Vec<u8>, ParamsError> {
-    let bytes = text.as_bytes();
-    let mut decoded = Vec::with_capacity(bytes.len());
-    let mut position = 0;
-    while let Some(&byte) = bytes.get(position) {
-        position += 1;
-        match byte {
-            b'+' => decoded.push(b' '),
-            b'%' => {
-                let digit =
-                    |index: usize| bytes.get(index).and_then(|&byte| char::from(byte).to_digit(16));
-                let (Some(high), Some(low)) = (digit(position), digit(position + 1)) else {
-                    let end = bytes.len().min(position + 2);
-                    return Err(ParamsError::Escape(bytes[position - 1..end].to_vec()));
-                };
-                decoded.push(u8::try_from(high * 16 + low).expect("two hexadecimal digits"));
-                position += 2;
-            }
-            _ => decoded.push(byte),
+    // The library would keep an invalid escape as it is, but rqlite's API refuses it.
+    for (start, _) in text.match_indices('%') {
+        let escape = &text.as_bytes()[start..text.len().min(start + 3)];
+        if escape.len() < 3 || !escape[1..].iter().all(u8::is_ascii_hexdigit) {
+            return Err(ParamsError::Escape(escape.to_vec()));
         }
     }
-    Ok(decoded)
+    Ok(percent_decode_str(&text.replace('+', " ")).collect())
 }
 
 /// Quotes a string as Go does, with unprintable characters in hexadecimal.

@@ -1,5 +1,7 @@
 //! The paths of the API, as clients type them. The server decides how they are matched.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 /// Writes; also queued.
 pub const EXECUTE: &str = "/db/execute";
 /// Reads.
@@ -79,12 +81,7 @@ pub const RELAY: &str = "/relay/";
 
 /// Percent-encodes a node ID, for a path below [`RELAY`] or for a header.
 pub fn encode_node_id(id: &str) -> String {
-    let encode = |byte: u8| {
-        if byte.is_ascii_alphanumeric() || b"-._:".contains(&byte) {
-            char::from(byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    };
-    id.bytes().map(encode).collect()
+    const ENCODED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b':');
+    utf8_percent_encode(id, ENCODED).to_string()
 }

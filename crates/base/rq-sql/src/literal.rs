@@ -2,6 +2,8 @@
 
 use std::io::{self, Write};
 
+use data_encoding::{HEXLOWER_PERMISSIVE, HEXUPPER};
+
 use crate::ValueRef;
 
 /// How many bytes are hex-encoded at a time.
@@ -58,6 +60,11 @@ pub fn readable(value: ValueRef<'_>) -> String {
 /// Puts text in single quotes, for messages and for places where SQL allows no expression.
 pub fn quote_text(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
+}
+
+/// Decodes the digits of a BLOB literal, in either case; `None` unless they are pairs of hexadecimal digits.
+pub fn decode_hex(digits: impl AsRef<[u8]>) -> Option<Vec<u8>> {
+    HEXLOWER_PERMISSIVE.decode(digits.as_ref()).ok()
 }
 
 /// Writes 17 significant digits, without trailing zeros. Fewer would be enough for this version, but older ones (seen
@@ -123,15 +130,9 @@ fn write_escaped(text: &str, out: &mut impl Write) -> io::Result<()> {
 }
 
 fn write_blob(bytes: &[u8], out: &mut impl Write) -> io::Result<()> {
-    const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
-    let mut digits = [0; 2 * HEX_CHUNK_BYTES];
     out.write_all(b"X'")?;
     for chunk in bytes.chunks(HEX_CHUNK_BYTES) {
-        for (pair, byte) in digits.chunks_exact_mut(2).zip(chunk) {
-            pair[0] = DIGITS[usize::from(byte >> 4)];
-            pair[1] = DIGITS[usize::from(byte & 15)];
-        }
-        out.write_all(&digits[..2 * chunk.len()])?;
+        out.write_all(HEXUPPER.encode(chunk).as_bytes())?;
     }
     out.write_all(b"'")
 }
@@ -139,6 +140,15 @@ fn write_blob(bytes: &[u8], out: &mut impl Write) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_pairs_of_hexadecimal_digits_are_decoded() {
+        assert_eq!(decode_hex("00fFa1"), Some(vec![0, 255, 0xa1]));
+        assert_eq!(decode_hex(""), Some(Vec::new()));
+        for digits in ["0", "+1", "0g", "00 1", "é"] {
+            assert_eq!(decode_hex(digits), None, "{digits}");
+        }
+    }
 
     #[test]
     fn values_are_written_as_exact_literals() {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use percent_encoding::percent_decode_str;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 
 use crate::ConfigError;
@@ -38,20 +39,10 @@ pub(crate) fn attributes(
 fn pairs(list: &str) -> Option<BTreeMap<String, String>> {
     let pair = |text: &str| {
         let (key, value) = text.split_once('=').filter(|(key, _)| !key.trim().is_empty())?;
-        Some((key.trim().to_owned(), decode(value.trim())?))
+        let value = percent_decode_str(value.trim()).decode_utf8().ok()?;
+        Some((key.trim().to_owned(), value.into_owned()))
     };
     list.split(',').filter(|text| !text.trim().is_empty()).map(pair).collect()
-}
-
-fn decode(text: &str) -> Option<String> {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        let (digits, rest) = part.split_at_checked(2)?;
-        bytes.push(u8::from_str_radix(digits, 16).ok()?);
-        bytes.extend_from_slice(rest.as_bytes());
-    }
-    String::from_utf8(bytes).ok()
 }
 
 #[cfg(test)]
@@ -60,10 +51,11 @@ mod tests {
 
     #[test]
     fn values_are_trimmed_and_decoded() {
-        let list = " Authorization = Basic%20a+b== ,x=%2C,";
+        let list = " Authorization = Basic%20a+b== ,x=%2C,y=5%,";
         let read = headers(|name| (name == HEADERS[1]).then(|| list.to_owned())).unwrap();
         assert_eq!(read["authorization"], "Basic a+b==");
         assert_eq!(read["x"], ",");
+        assert_eq!(read["y"], "5%");
         assert!(!format!("{read:?}").contains("Basic"));
     }
 
@@ -76,7 +68,7 @@ mod tests {
 
     #[test]
     fn errors_name_the_variable_but_not_the_value() {
-        for list in ["secret", "=secret", "a=secret%", "a=secret%zz", "a b=secret", "a=secret%0A"] {
+        for list in ["secret", "=secret", "a=secret%ff", "a b=secret", "a=secret%0A"] {
             let error = headers(|_| Some(list.to_owned())).unwrap_err().to_string();
             assert!(error.starts_with(HEADERS[0]) && !error.contains("secret"), "{list}: {error}");
         }

@@ -134,13 +134,7 @@ fn plain(text: &str, null: &str) -> Value {
 }
 
 fn blob(text: &str) -> Option<Vec<u8>> {
-    let digits = text.strip_prefix("x'")?.strip_suffix('\'')?.as_bytes();
-    let digit = |byte: u8| u8::try_from(char::from(byte).to_digit(16)?).ok();
-    let pairs = digits.chunks(2).map(|pair| match pair {
-        [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
-        _ => None,
-    });
-    pairs.collect()
+    rq_sql::literal::decode_hex(text.strip_prefix("x'")?.strip_suffix('\'')?)
 }
 
 /// Parses the values of a row of TSV.

@@ -1,9 +1,17 @@
 //! Encodes parameters as a query string, for clients.
 
-use std::fmt::Write as _;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{BackupFormat, Compression, Level, NodesVersion, Params};
 use crate::duration::GoDuration;
+
+/// All but the unreserved characters of RFC 3986.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Percent-encodes a value for any part of a URL.
+pub fn percent_encode(value: &str) -> String {
+    utf8_percent_encode(value, RESERVED).to_string()
+}
 
 impl Params {
     /// Encodes the parameters that differ from the defaults as a query string, without the `?`. [`Params::parse`] is
@@ -109,13 +117,7 @@ impl Pairs {
             return;
         }
         self.0.push('=');
-        for byte in value.bytes() {
-            if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-                self.0.push(char::from(byte));
-            } else {
-                write!(self.0, "%{byte:02X}").expect("a String takes everything");
-            }
-        }
+        self.0.push_str(&percent_encode(value));
     }
 }
 

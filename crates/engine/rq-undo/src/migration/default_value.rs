@@ -3,6 +3,7 @@
 use rq_history::row::Affinity;
 use rq_sql::{
     Value,
+    literal::decode_hex,
     token::{Token, TokenKind, tokens},
 };
 
@@ -27,10 +28,7 @@ pub(crate) fn constant_default(expression: Option<&str>, affinity: Affinity) -> 
 fn literal(token: &Token<'_>) -> Option<Value> {
     match (token.kind, token.text.to_ascii_lowercase().as_str()) {
         (TokenKind::Number, text) => number(text),
-        (TokenKind::Blob, text) => {
-            let byte = |start: usize| u8::from_str_radix(&text[start..start + 2], 16).ok();
-            (2..text.len() - 1).step_by(2).map(byte).collect::<Option<_>>().map(Value::Blob)
-        }
+        (TokenKind::Blob, text) => decode_hex(&text[2..text.len() - 1]).map(Value::Blob),
         (_, "null") => Some(Value::Null),
         (_, "true") => Some(Value::Integer(1)),
         (_, "false") => Some(Value::Integer(0)),

@@ -111,7 +111,8 @@ async fn send(
     } else {
         None
     };
-    let (length, sha256) = known.map(|(length, sum)| (length, hex(&sum))).unzip();
+    let (length, sha256) =
+        known.map(|(length, sum)| (length, data_encoding::HEXLOWER.encode(&sum))).unzip();
     let trailer = known.is_none().then_some(X_RQ_SHA256);
     let (index, made_at) = (Some(copy.applied.index), http_time(copy.made_at_ms));
     let write_timeout = call.service.limits().request_time_max;
@@ -120,7 +121,8 @@ async fn send(
         let sum = copy.write_out(&content, compression, outlet).inspect_err(|error| {
             outlet.announce_abort(abort_notice::encode(&error.to_string()));
         })?;
-        let value = HeaderValue::try_from(hex(&sum)).map_err(io::Error::other)?;
+        let value = HeaderValue::try_from(data_encoding::HEXLOWER.encode(&sum))
+            .map_err(io::Error::other)?;
         Ok(HeaderMap::from_iter([(X_RQ_SHA256, value)]))
     });
     let cluster = node.cluster_id();
@@ -167,10 +169,6 @@ impl io::Write for Counter {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
-}
-
-fn hex(sum: &Sha256) -> String {
-    sum.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Formats a time as HTTP does.

@@ -4,7 +4,10 @@
 //! other than an integer as a string: a letter for its type, and then its digits.
 
 use rq_api::results::Cell;
-use rq_sql::{ValueRef, literal::readable};
+use rq_sql::{
+    ValueRef,
+    literal::{decode_hex, readable},
+};
 use serde::{Deserialize, Serialize};
 
 /// The encoded values of a row's key columns.
@@ -72,8 +75,7 @@ impl EncodedValue {
             // These are SQLite's own digits, which it reads back exactly.
             return digits.parse::<f64>().is_ok().then(|| digits.to_owned());
         }
-        let byte = |start| u8::from_str_radix(digits.get(start..start + 2)?, 16).ok();
-        let bytes: Vec<_> = (0..digits.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+        let bytes = decode_hex(digits)?;
         Some(match str::from_utf8(&bytes) {
             _ if tag == "b" => readable(ValueRef::Blob(&bytes)),
             Ok(text) if !text.contains(char::is_control) => readable(ValueRef::Text(&bytes)),

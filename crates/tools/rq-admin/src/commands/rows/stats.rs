@@ -296,9 +296,7 @@ pub(super) fn truth(text: &str) -> Option<bool> {
 
 /// Parses bytes as PostgreSQL exports them, such as `\x00ff`.
 pub(super) fn postgres_bytes(text: &[u8]) -> Option<Vec<u8>> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let pairs = text.strip_prefix(b"\\x")?.chunks(2);
-    pairs.map(|pair| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok()).collect()
+    rq_sql::literal::decode_hex(text.strip_prefix(b"\\x")?)
 }
 
 /// Whether an unsigned number has an exponent but neither a point nor a sign. Programs print only large round numbers
