@@ -194,6 +194,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-api",
             "rq-rows",
             "rq-sql",
+            "rq-text",
         ],
     ),
     (

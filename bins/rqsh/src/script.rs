@@ -58,7 +58,7 @@ impl ScriptParser {
     /// Adds a line and returns the items that it completes.
     pub(crate) fn push(&mut self, line: &str) -> Vec<Item> {
         self.lines += 1;
-        let text = line.trim_start_matches('\u{feff}').trim();
+        let text = rq_text::line_without_mark(line).trim();
         if self.is_idle() && is_command(text) {
             // Discard comments before the command.
             self.finish();

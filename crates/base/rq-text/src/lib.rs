@@ -1,6 +1,6 @@
 //! Parses text that comes from outside the program, in request bodies and files.
 //!
-//! - [`decode`] validates UTF-8 and strips a byte-order mark.
+//! - [`decode`] validates UTF-8 and strips a byte-order mark; [`read_file`] does so for a file.
 //! - [`json`] reads configuration files by the rules of Go's `encoding/json`.
 //! - [`duration`] parses and prints durations in Go's notation.
 //! - [`size`] parses sizes with units.
@@ -17,7 +17,7 @@ pub mod recover;
 pub mod size;
 mod words;
 
-use std::fmt;
+use std::{borrow::Cow, fmt, fs, io, path::Path};
 
 pub use credentials::{
     REMOVED, argument_without_credentials, arguments_without_credentials, is_secret_key,
@@ -82,9 +82,29 @@ pub fn decode(bytes: &[u8]) -> Result<&str, NotUtf8> {
     })
 }
 
+/// Reads a text file with [`decode`].
+///
+/// # Errors
+/// The file cannot be read, or is not valid UTF-8.
+pub fn read_file(path: impl AsRef<Path>) -> io::Result<String> {
+    let bytes = fs::read(path)?;
+    let text = decode(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+    Ok(text.to_owned())
+}
+
+/// Decodes another program's file, by its byte-order mark or as UTF-8. Invalid bytes become U+FFFD.
+pub fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
+    encoding_rs::UTF_8.decode(bytes).0
+}
+
 /// Strips a UTF-8 byte-order mark. The remaining bytes need not be UTF-8.
 pub fn without_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes)
+}
+
+/// Like [`without_mark`], for a line of a script. Concatenated files have marks after the first line.
+pub fn line_without_mark(line: &str) -> &str {
+    &line[line.len() - without_mark(line.as_bytes()).len()..]
 }
 
 #[cfg(test)]
@@ -96,6 +116,14 @@ mod tests {
         assert_eq!(decode(b"\xef\xbb\xbfa"), Ok("a"));
         assert_eq!(decode(b"\xef\xbb\xbf"), Ok(""));
         assert_eq!(decode("\u{feff}\u{feff}a\u{feff}".as_bytes()), Ok("\u{feff}a\u{feff}"));
+    }
+
+    #[test]
+    fn a_foreign_file_is_decoded_by_its_byte_order_mark() {
+        for bytes in [&b"a=1"[..], b"\xef\xbb\xbfa=1", b"\xff\xfea\0=\x001\0"] {
+            assert_eq!(decode_lossy(bytes), "a=1");
+        }
+        assert_eq!(decode_lossy(b"# \xfc\na=1"), "# \u{fffd}\na=1");
     }
 
     #[test]

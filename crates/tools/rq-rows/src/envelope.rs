@@ -93,8 +93,7 @@ fn outline(source: impl BufRead) -> Outline {
     // The key being read, with its quotes; `None` within a value.
     let mut key = Some(Vec::new());
     for (offset, byte) in (0..).zip(source.bytes().map_while(Result::ok)) {
-        let is_padding = byte.is_ascii_whitespace() || depth == 0 && !byte.is_ascii();
-        if !is_quoted && is_padding {
+        if !is_quoted && byte.is_ascii_whitespace() {
             outline.is_multiline |= depth > 0 && matches!(byte, b'\n' | b'\r');
             continue;
         }

@@ -8,7 +8,7 @@ use crate::{
     Encoding, FileError, envelope, exact,
     separated::{self, At, Field},
     tabs,
-    text::{decoded, detect},
+    text::{Decoded, has_nul_in_first_line},
 };
 
 /// The candidate value separators.
@@ -115,13 +115,18 @@ impl FileFormat {
         if head.starts_with(b"PK\x03\x04") || head.starts_with(b"\xd0\xcf\x11\xe0") {
             return Err(wrong("this is a spreadsheet or an archive; save the sheet as CSV"));
         }
-        let (found, has_mark) = match detect(head) {
-            Ok(found) => found,
-            Err(_) if told.encoding.is_some() => (UTF_8, false),
-            Err(reason) => return Err(wrong(reason)),
-        };
-        let encoding = if has_mark { found } else { told.encoding.unwrap_or(found) };
-        let text = encoding.decode(head).0;
+
+        // A byte-order mark overrules the option.
+        let has_mark = encoding_rs::Encoding::for_bom(head).is_some();
+        let (text, encoding, _) = told.encoding.unwrap_or(UTF_8).decode(head);
+        if has_nul_in_first_line(&text) {
+            return Err(wrong(&format!(
+                "this is not a text file in {}: the first line has a NUL character. Choose the encoding with \
+                 --encoding, such as utf-16le, or save the file as UTF-8",
+                encoding.name()
+            )));
+        }
+
         let ending =
             path.extension().and_then(|ending| ending.to_str()).map(str::to_ascii_lowercase);
         let named = match ending.as_deref() {
@@ -166,7 +171,7 @@ impl FileFormat {
         source: impl Read + Send + 'static,
         told: &FormatOptions,
     ) -> Result<(), FileError> {
-        let source = decoded(source, self.encoding);
+        let source = Decoded::new(source, self.encoding);
         match self.format {
             Format::Tsv if self.escapes == Escapes::Perhaps => tabs::choose_dialect(self, source),
             Format::Ndjson => envelope::find_rows(self, source, told)?,

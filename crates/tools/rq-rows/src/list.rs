@@ -60,7 +60,6 @@ impl List {
                     }
                     continue;
                 }
-                _ if self.depth == 0 && "\u{feff}".as_bytes().contains(&byte) => continue,
                 b'[' if self.depth == 0 => {
                     self.depth = 1;
                     continue;

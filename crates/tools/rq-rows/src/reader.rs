@@ -2,20 +2,15 @@
 
 use std::io::{BufRead, ErrorKind, Read};
 
-use encoding_rs::WINDOWS_1252;
-
 use crate::{
     FileError, FileFormat, Format, Row, json,
     list::List,
     separated::{self, At},
-    text::decoded,
+    text::Decoded,
 };
 
 /// Maximum size of a row in bytes. A larger row indicates a missing quote.
 pub(crate) const ROW_BYTES_MAX: usize = 128 << 20;
-
-/// How many characters are shown around an invalid byte.
-const SHOWN_CHARACTERS: usize = 12;
 
 /// Reads the rows of a file.
 pub struct Reader {
@@ -30,7 +25,8 @@ pub struct Reader {
 impl Reader {
     /// Creates a reader for a file in this format.
     pub fn new(source: impl Read + Send + 'static, form: FileFormat) -> Self {
-        let (source, list) = (decoded(source, form.encoding), List::new(form.list_offset));
+        let source = Box::new(Decoded::new(source, form.encoding));
+        let list = List::new(form.list_offset);
         Self { source, form, lines: 0, list, keeps_empty_lines: false, is_ended: false }
     }
 
@@ -108,11 +104,7 @@ impl Reader {
                 self.bytes()?.map(|bytes| (line, bytes))
             };
             let Some((line, bytes)) = next else { return Ok(None) };
-            let text = String::from_utf8(bytes).map_err(|error| {
-                foreign(line, error.as_bytes(), error.utf8_error().valid_up_to())
-            })?;
-            let text =
-                if line == 1 { text.trim_start_matches('\u{feff}').to_owned() } else { text };
+            let text = String::from_utf8(bytes).expect("decoded text is split at ASCII characters");
             if line == 1 && self.form.names_separator {
                 continue;
             }
@@ -153,17 +145,4 @@ impl Iterator for Reader {
         };
         read
     }
-}
-
-/// Reports invalid UTF-8, and shows how the text reads in the most common legacy encoding.
-fn foreign(line: usize, bytes: &[u8], place: usize) -> FileError {
-    let line = line + bytes[..place].iter().filter(|byte| **byte == b'\n').count();
-    let shown =
-        &bytes[place.saturating_sub(SHOWN_CHARACTERS)..bytes.len().min(place + SHOWN_CHARACTERS)];
-    let shown = WINDOWS_1252.decode_without_bom_handling(shown).0;
-    let reason = format!(
-        "this is not UTF-8 text. If {shown:?} looks right, --encoding windows-1252 reads it; otherwise name the \
-         encoding it was saved in"
-    );
-    FileError::line(line, reason)
 }

@@ -1,10 +1,10 @@
-//! Reads SQL scripts as editors save them: in UTF-16, or with carriage returns as line ends.
+//! Reads SQL scripts as editors save them: in UTF-16 with a byte-order mark, or with carriage returns as line ends.
 
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Read};
 
-use encoding_rs::UTF_8;
+use encoding_rs::{Encoding, UTF_8};
 
-use crate::text::{Decoded, detect};
+use crate::text::{Decoded, has_nul_in_first_line};
 
 /// A script as UTF-8 with line feeds.
 pub struct Script<'a> {
@@ -21,12 +21,17 @@ impl<'a> Script<'a> {
     /// Detects the form of a script from what one read returns, so that a pipe's first statement is not delayed.
     ///
     /// # Errors
-    /// The source cannot be read.
+    /// The source cannot be read, or has a NUL in its first line.
     pub fn open(source: impl Read + Send + 'a) -> io::Result<Self> {
         let mut source = BufReader::with_capacity(Self::HEAD_BYTES, source);
         let head = source.fill_buf()?;
-        let encoding = detect(head).map_or(UTF_8, |(encoding, _)| encoding);
+        let encoding = Encoding::for_bom(head).map_or(UTF_8, |(encoding, _)| encoding);
         let text = encoding.decode_with_bom_removal(head).0;
+        if has_nul_in_first_line(&text) {
+            let message = "the first line has a NUL character; save the script as UTF-8";
+            return Err(io::Error::new(ErrorKind::InvalidData, message));
+        }
+
         let mut lexer = Lexer::default();
         let mut unquoted = text.bytes().filter(|byte| !lexer.is_quoted_after(*byte));
         // With a line feed, a carriage return may be part of a comment that a dump repeats.

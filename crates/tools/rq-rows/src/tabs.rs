@@ -134,7 +134,6 @@ fn scan(form: &FileFormat, mut source: impl BufRead) -> Signs {
     {
         let text = line.strip_suffix(&[form.line_end]).unwrap_or(&line);
         let text = text.strip_suffix(b"\r").unwrap_or(text);
-        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
         at = signs.note_quotes(at, text, form.separator);
         let fields = text.split(|byte| *byte == form.separator);
         for field in fields.filter(|field| !text.is_empty() && Some(*field) != null) {

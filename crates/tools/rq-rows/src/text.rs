@@ -1,8 +1,8 @@
-//! Detects and decodes encodings other than UTF-8.
+//! Decodes a file to UTF-8 as it is read.
 
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, Read};
 
-use encoding_rs::{Decoder, DecoderResult, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::{Decoder, DecoderResult};
 
 /// An encoding.
 pub type Encoding = &'static encoding_rs::Encoding;
@@ -23,46 +23,12 @@ pub fn encoding(name: &str) -> Result<Encoding, String> {
     })
 }
 
-/// Detects the encoding from the beginning of a file, and says whether it has a byte-order mark.
-pub(crate) fn detect(head: &[u8]) -> Result<(Encoding, bool), &'static str> {
-    if head.starts_with(b"\xff\xfe\0\0") || head.starts_with(b"\0\0\xfe\xff") {
-        return Err("this is UTF-32, which is not supported; save it as UTF-8");
-    }
-    if let Some((encoding, _)) = encoding_rs::Encoding::for_bom(head) {
-        return Ok((encoding, true));
-    }
-    // No byte-order mark: UTF-8 text has no NULs, while ASCII in UTF-16 has one in every other byte.
-    let nuls = |first: usize| head.iter().skip(first).step_by(2).filter(|byte| **byte == 0).count();
-    match (nuls(0), nuls(1)) {
-        (0, 0) => Ok((UTF_8, false)),
-        (0, odd) if odd * 4 > head.len() => Ok((UTF_16LE, false)),
-        (even, 0) if even * 4 > head.len() => Ok((UTF_16BE, false)),
-        _ if has_only_stray_nuls(head) => Ok((UTF_8, false)),
-        _ => Err("this is not a text file: it contains NUL bytes"),
-    }
+/// Whether the first line has a NUL, as in a binary file, or in UTF-16 that is read as UTF-8.
+pub(crate) fn has_nul_in_first_line(text: &str) -> bool {
+    text.split(['\n', '\r']).next().is_some_and(|line| line.contains('\0'))
 }
 
-/// Whether the NULs are characters within values. A binary file has one in its first line, and UTF-16 has one next to
-/// every line end.
-fn has_only_stray_nuls(head: &[u8]) -> bool {
-    let mut lines = head.split(|byte| matches!(byte, b'\n' | b'\r'));
-    lines.next().is_some_and(|first| !first.contains(&0))
-        && lines.any(|line| !line.starts_with(&[0]))
-}
-
-/// Opens a file in this encoding as UTF-8.
-pub(crate) fn decoded(
-    source: impl Read + Send + 'static,
-    encoding: Encoding,
-) -> Box<dyn BufRead + Send> {
-    if encoding == UTF_8 {
-        Box::new(BufReader::with_capacity(CHUNK_BYTES, source))
-    } else {
-        Box::new(BufReader::with_capacity(CHUNK_BYTES, Decoded::new(source, encoding)))
-    }
-}
-
-/// A reader that converts a file to UTF-8.
+/// A reader that converts a file to UTF-8 without a byte-order mark. Invalid text is an error.
 pub(crate) struct Decoded<R> {
     source: R,
     decoder: Decoder,
@@ -91,7 +57,7 @@ impl<R: Read> Decoded<R> {
     fn decode(&mut self) -> io::Result<()> {
         if self.is_broken {
             let message = format!(
-                "this is not valid {}: choose the encoding with --encoding",
+                "this is not valid {}: choose the encoding with --encoding, such as windows-1252",
                 self.decoder.encoding().name()
             );
             return Err(io::Error::new(io::ErrorKind::InvalidData, message));
@@ -112,17 +78,23 @@ impl<R: Read> Decoded<R> {
     }
 }
 
-impl<R: Read> Read for Decoded<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.given == self.text.len() {
-            if self.is_ended && !self.is_broken {
-                return Ok(0);
-            }
+impl<R: Read> BufRead for Decoded<R> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        while self.given == self.text.len() && (self.is_broken || !self.is_ended) {
             self.decode()?;
         }
-        let length = buffer.len().min(self.text.len() - self.given);
-        buffer[..length].copy_from_slice(&self.text.as_bytes()[self.given..self.given + length]);
+        Ok(&self.text.as_bytes()[self.given..])
+    }
+
+    fn consume(&mut self, length: usize) {
         self.given += length;
+    }
+}
+
+impl<R: Read> Read for Decoded<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.fill_buf()?.read(buffer)?;
+        self.consume(length);
         Ok(length)
     }
 }

@@ -59,14 +59,17 @@ fn the_same_rows_come_out_however_they_were_saved() {
         ("a.txt", "id\tname\n1\tZoë\n2\t\\N\n"),
     ] {
         assert_eq!(read(name, text.as_bytes(), &FormatOptions::default()), expected, "{text:?}");
-        for (mark, is_little) in [("\u{feff}", true), ("\u{feff}", false), ("", true), ("", false)]
-        {
-            let text = format!("{mark}{}", text.trim_start_matches('\u{feff}'));
-            assert_eq!(
-                read(name, &utf16(&text, is_little), &FormatOptions::default()),
-                expected,
-                "{text:?}"
-            );
+        for (is_little, label) in [(true, "utf-16le"), (false, "utf-16be")] {
+            let text = text.trim_start_matches('\u{feff}');
+            let marked = utf16(&format!("\u{feff}{text}"), is_little);
+            assert_eq!(read(name, &marked, &FormatOptions::default()), expected, "{text:?}");
+
+            // Without a byte-order mark, the error names the option that reads the file.
+            let unmarked = utf16(text, is_little);
+            let refusal = read(name, &unmarked, &FormatOptions::default()).concat();
+            assert!(refusal.contains("NUL") && refusal.contains("--encoding"), "{refusal}");
+            let told = FormatOptions { encoding: encoding(label).ok(), ..FormatOptions::default() };
+            assert_eq!(read(name, &unmarked, &told), expected, "{text:?}");
         }
     }
     let told =
@@ -138,7 +141,7 @@ fn errors_and_ambiguities_name_their_position() {
         (
             "a.csv",
             b"a,b\n1,Zo\xeb",
-            "2: this is not UTF-8 text. If \"1,Zo\u{eb}\" looks right, --encoding windows-1252",
+            "2: this is not valid UTF-8: choose the encoding with --encoding",
         ),
         ("a.csv", b"a\n\"b\n\nc", "2: a quote that is opened here is never closed"),
         ("a.csv", b"a,b\n1,\"a\"b", "2: column 2: there is text after a closing quote"),
@@ -151,7 +154,10 @@ fn errors_and_ambiguities_name_their_position() {
         ),
         ("a.json", b"{\"data\":[{\"a\":1}]", "the object is not closed"),
         ("a.csv", b"PK\x03\x04", "1: this is a spreadsheet"),
-        ("a.csv", b"a\0b", "1: this is not valid UTF-16LE"),
+        ("a.csv", b"a\0b", "1: this is not a text file in UTF-8"),
+        ("a.csv", b"\xff\xfe\0\0a\0\0\0", "or save the file as UTF-8"),
+        ("a.json", b"[{\"a\":1},\n{\"a\":\"\xeb\"}]", "2: this is not valid UTF-8"),
+        ("a.csv", b"a\nb\xc3", "2: this is not valid UTF-8"),
         ("a", b"[1, 2]", "choose --format json or --format csv"),
         ("a.json", b"[1]", "expected an object"),
         ("a.json", b"[{\"a\": NaN}]", "JSON has no NaN"),
@@ -275,9 +281,10 @@ fn scripts_are_converted_to_utf_8_with_line_feeds() {
         ("-- a\rDROP TABLE t;\n", "-- a\rDROP TABLE t;\n"),
     ] {
         let marked = format!("\u{feff}{text}");
-        for bytes in [text.into(), utf16(&marked, true), utf16(&marked, false), utf16(text, true)] {
+        for bytes in [text.into(), utf16(&marked, true), utf16(&marked, false)] {
             assert_eq!(converted(&bytes).unwrap(), expected, "{bytes:?}");
         }
     }
+    assert!(Script::open(&utf16("SELECT 1;", true)[..]).is_err());
     assert!(converted(b"\xff\xfea\0\x00\xd8a\0").is_err());
 }

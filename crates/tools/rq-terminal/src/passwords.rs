@@ -4,7 +4,7 @@
 //! `db1:4001,db2:4001 bob secret`. `*` matches all hosts. A line applies only if it lists every host that may be
 //! contacted, so that a password is never sent to another host.
 
-use std::{fs, os::unix::fs::PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 
 use rq_client::Host;
 
@@ -31,12 +31,12 @@ pub(crate) fn find(hosts: &[Host], user: &str) -> Result<Option<String>, Failure
         );
         return Err(wrong(advice));
     }
-    let text = fs::read_to_string(&path).map_err(|error| wrong(error.to_string()))?;
+    let text = rq_text::read_file(&path).map_err(|error| wrong(error.to_string()))?;
     Ok(search(&text, hosts, user))
 }
 
 fn search(text: &str, hosts: &[Host], user: &str) -> Option<String> {
-    text.trim_start_matches('\u{feff}').lines().find_map(|line| {
+    text.lines().find_map(|line| {
         let (names, rest) = line.trim_start().split_once(char::is_whitespace)?;
         let (named, password) = rest.trim_start().split_once(char::is_whitespace)?;
         let names: Vec<_> =

@@ -64,7 +64,7 @@ fn read(variables: &Variables, variable: &str, default_name: &str) -> Result<Str
     let home = || Some(PathBuf::from(variables.get("HOME")?).join(".aws").join(default_name));
     let Some(path) = named.or_else(home) else { return Ok(String::new()) };
     match fs::read(&path) {
-        Ok(content) => Ok(String::from_utf8_lossy(&content).into_owned()),
+        Ok(content) => Ok(rq_text::decode_lossy(&content).into_owned()),
         // A service may run with another user's `HOME`, and get its credentials elsewhere.
         Err(error) if is_default || error.kind() == ErrorKind::NotFound => Ok(String::new()),
         Err(error) => Err(OpenError::Setting(format!("{}: {error}", path.display()))),
@@ -75,7 +75,7 @@ fn read(variables: &Variables, variable: &str, default_name: &str) -> Result<Str
 fn section(text: &str, names: &[&str]) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::new();
     let (mut is_inside, mut group) = (false, None);
-    for line in text.trim_start_matches('\u{feff}').split(['\n', '\r']) {
+    for line in text.split(['\n', '\r']) {
         if let Some(name) = line.trim().strip_prefix('[') {
             let name = name.split(']').next().unwrap_or_default();
             let words: Vec<_> = name.split_whitespace().collect();
@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn the_settings_of_a_section_are_parsed() {
         let found = profile(
-            "\u{feff}[default]\r\naws_access_key_id=A\r\n\r\n[ profile  x ]\r\n# region = none\r\n  region = eu-west-1\r\n\
+            "[default]\r\naws_access_key_id=A\r\n\r\n[ profile  x ]\r\n# region = none\r\n  region = eu-west-1\r\n\
              s3 =\r\n  endpoint_url = http://no\r\nEndpoint_URL = http://a?b=c\r\n[y]\r\nregion = z\r\n",
         );
         let values = ["aws_access_key_id", "region", "endpoint_url", "s3.endpoint_url"]

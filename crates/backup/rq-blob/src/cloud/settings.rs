@@ -155,9 +155,8 @@ impl StoreSettings {
                 value.strip_prefix("${file:").and_then(|rest| rest.strip_suffix('}'))
             {
                 let invalid = |reason: String| OpenError::Setting(format!("{path}: {reason}"));
-                let text =
-                    std::fs::read_to_string(path).map_err(|error| invalid(error.to_string()))?;
-                let key = given(text.trim_start_matches('\u{feff}').trim());
+                let text = rq_text::read_file(path).map_err(|error| invalid(error.to_string()))?;
+                let key = given(text.trim());
                 *value = key.ok_or_else(|| invalid("the file is empty".to_owned()))?.to_owned();
             }
         }

@@ -175,20 +175,20 @@ impl Connections {
 
 impl PasswordSource {
     fn read(&self) -> Option<String> {
-        let mut text = String::new();
+        let mut bytes = Vec::new();
         match self {
-            Self::File(path) => text = fs::read_to_string(path).ok()?,
+            Self::File(path) => bytes = fs::read(path).ok()?,
             Self::Command(script) => {
                 let mut command = Command::new("sh");
                 command.args(["-c", script]).stdin(Stdio::null()).stdout(Stdio::piped());
                 let mut child = command.spawn().ok()?;
-                let read = child.stdout.take()?.read_to_string(&mut text);
+                let read = child.stdout.take()?.read_to_end(&mut bytes);
                 // A supervisor collects all its children, so the exit code may be gone.
                 drop(child.wait());
                 read.ok()?;
             }
         }
-        text.trim_start_matches('\u{feff}').lines().next().map(str::to_owned)
+        rq_text::decode(&bytes).ok()?.lines().next().map(str::to_owned)
     }
 }
 

@@ -1,7 +1,5 @@
 //! Consul's key-value store, through its HTTP API.
 
-use std::fs;
-
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use reqwest::{Client, Method, RequestBuilder, Url};
 use serde::Deserialize;
@@ -129,11 +127,7 @@ impl Consul {
             // Read the file for each request, because tokens are rotated.
             let path = &self.token_file;
             let failed = |source| Error::TokenFile { path: path.clone(), source };
-            fs::read_to_string(path)
-                .map_err(failed)?
-                .trim_start_matches('\u{feff}')
-                .trim()
-                .clone_into(&mut token);
+            rq_text::read_file(path).map_err(failed)?.trim().clone_into(&mut token);
         }
         if token.is_empty() { Ok(request) } else { Ok(request.header("X-Consul-Token", token)) }
     }

@@ -91,7 +91,7 @@ fn parse_body(body: &[u8]) -> Result<UndoRequest, String> {
             BODY_BYTES_MAX >> 20
         ));
     }
-    let request: UndoRequest = serde_json::from_slice(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body))
+    let request: UndoRequest = serde_json::from_slice(rq_text::without_mark(body))
         .map_err(|error| format!(r#"{error}; the body must be JSON in UTF-8, such as {{"writes": {{"ids": ["5012.3"]}}}}"#))?;
     request.check()?;
     if request.token.len() > TOKEN_BYTES_MAX {

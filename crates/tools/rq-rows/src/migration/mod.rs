@@ -197,7 +197,7 @@ impl<R: Read> UpSections<R> {
     }
 
     fn process(&mut self, part: &[u8]) -> Result<(), String> {
-        let text = part.strip_prefix("\u{feff}".as_bytes()).unwrap_or(part).trim_ascii_start();
+        let text = rq_text::without_mark(part).trim_ascii_start();
         let is_quoted = matches!(self.lexer, Lexer::Quoted(_) | Lexer::BlockComment(_));
         // No statement of a Down section can fail, so nothing else would reveal a stray quote there.
         if self.section == Section::Down

@@ -182,8 +182,7 @@ pub(super) fn read_configuration(path: &Path) -> Option<String> {
     if !metadata.is_file() || metadata.len() > FILE_BYTES_MAX {
         return None;
     }
-    // This removes byte order marks, and leaves the ASCII characters of UTF-16.
-    Some(String::from_utf8_lossy(&fs::read(path).ok()?).replace(['\0', '\u{feff}', '\u{fffd}'], ""))
+    Some(rq_text::decode_lossy(&fs::read(path).ok()?).into_owned())
 }
 
 /// Parses a line leniently, because the loaders of `.env` files differ in their syntax.

@@ -85,7 +85,7 @@ impl PipedScript {
             let mut bytes = bytes?;
             bytes.push(b'\n');
             let line = String::from_utf8_lossy(&bytes);
-            let trimmed = line.trim_start_matches('\u{feff}').trim().trim_end_matches(';');
+            let trimmed = rq_text::line_without_mark(&line).trim().trim_end_matches(';');
             let is_command = trimmed.starts_with(['.', '\\'])
                 || ["exit", "quit", "help"].iter().any(|word| trimmed.eq_ignore_ascii_case(word));
             if is_command && splitter.is_idle() {
