@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
+use rq_admin::Location;
 
 use crate::data_directory::EntryId;
 
@@ -16,7 +17,7 @@ pub enum Recover {
         directories: Vec<PathBuf>,
         /// Directory or URL of backups to compare with [default: the profile's store]
         #[arg(long, value_name = "LOCATION", value_hint = ValueHint::DirPath)]
-        backups: Option<PathBuf>,
+        backups: Option<Location>,
         /// The path of `rqd`.
         #[command(flatten)]
         reader: Reader,
@@ -40,7 +41,7 @@ pub enum Recover {
         no_copy: bool,
         /// Directory or URL of backups to compare with [default: the profile's store]
         #[arg(long, value_name = "LOCATION", value_hint = ValueHint::DirPath)]
-        backups: Option<PathBuf>,
+        backups: Option<Location>,
         /// The path of `rqd`.
         #[command(flatten)]
         reader: Reader,
@@ -119,7 +120,7 @@ pub enum Diag {
     Bundle {
         /// Output file, or - for standard output
         #[arg(value_hint = ValueHint::FilePath)]
-        file: PathBuf,
+        file: Location,
         /// Overwrite an existing file
         #[arg(long)]
         force: bool,

@@ -9,7 +9,7 @@ use std::{
 };
 
 use rq_admin::{
-    Context, command_line,
+    Context, Location, command_line,
     commands::{
         archive::compare::{self, History, LogPosition},
         backup::ReferenceBackup,
@@ -45,7 +45,7 @@ pub(super) async fn run(context: &Context, command: &Recover) -> Result<(), Fail
             let directories = looks.collect::<Result<Vec<_>, _>>()?;
             let mut compared_backup = None;
             if let Ok(best) = best(&directories) {
-                match compare_with_stores(context, best, backups.as_deref()).await {
+                match compare_with_stores(context, best, backups.as_ref()).await {
                     Ok(advice) => compared_backup = advice.compared_backup,
                     Err(failure) => warn(&ReferenceBackup::not_compared(&failure).what),
                 }
@@ -60,7 +60,7 @@ pub(super) async fn run(context: &Context, command: &Recover) -> Result<(), Fail
                 Some(place) => Some(place.clone()),
                 None => Some(beside(data_dir)?),
             };
-            let advice = compare_with_stores(context, &directory, backups.as_deref()).await?;
+            let advice = compare_with_stores(context, &directory, backups.as_ref()).await?;
             recover(context, &directory, raft_addr.as_deref(), copy.as_deref(), advice)
         }
         Recover::Apply { index } => repair::apply(context, *index).await,
@@ -109,7 +109,7 @@ struct RestoreAdvice {
 async fn compare_with_stores(
     context: &Context,
     directory: &DataDirectory,
-    backups: Option<&Path>,
+    backups: Option<&Location>,
 ) -> Result<RestoreAdvice, Failure> {
     let mut advice = RestoreAdvice::default();
     let Some(contents) = directory.contents.as_ref().ok().filter(|it| it.obstacle().is_none())

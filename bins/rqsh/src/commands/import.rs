@@ -2,7 +2,8 @@
 
 use clap::Args;
 use rq_admin::{
-    cli::{RowFormat, Rows, parse_location},
+    Location,
+    cli::{RowFormat, Rows},
     commands::rows,
 };
 use rq_terminal::failure::Failure;
@@ -47,9 +48,9 @@ pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
     let output = file.strip_prefix('|').map(output_of).transpose()?;
     let path = if let Some(output) = &output {
         rows.source_name = Some(file);
-        output.path().to_owned()
+        output.path().into()
     } else {
-        parse_location(file.into()).map_err(|reason| arguments.wrong(reason))?
+        Location::parse(file.into()).map_err(|reason| arguments.wrong(reason))?
     };
     execute(shell, flags, async |context| rows::load(context, &path, &table, &rows).await)
 }

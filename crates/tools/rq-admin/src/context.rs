@@ -1,7 +1,7 @@
 //! What every command runs with: the connection, the output format, confirmations and dry runs.
 
 use std::{
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::{
         OnceLock,
         atomic::{AtomicBool, Ordering},
@@ -23,7 +23,10 @@ use rq_terminal::{
 use rq_text::command_line;
 use serde_json::{Value, json};
 
-use crate::cli::{GlobalOptions, LogFormat};
+use crate::{
+    Location,
+    cli::{GlobalOptions, LogFormat},
+};
 
 /// How long a request may go without any data being transferred.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -194,17 +197,19 @@ impl Context {
     }
 
     /// Adds the parameters of the profile's store to a URL in the same bucket that has none.
-    pub fn locate(&self, location: &Path) -> PathBuf {
+    pub fn locate(&self, location: &Location) -> Location {
         let bucket = |url: &str| {
             let (scheme, rest) = url.split_once("://")?;
             Some(format!("{scheme}://{}", rest.split(['/', '?']).next()?))
         };
-        let completed =
-            location.to_str().filter(|url| split_query(url).1.is_empty()).and_then(|url| {
-                let (own, store) = (bucket(url)?, self.settings().ok()?.store?);
-                (bucket(&store)? == own).then(|| format!("{url}{}", split_query(&store).1))
-            });
-        completed.map_or_else(|| location.to_owned(), PathBuf::from)
+        if let Location::Url(url) = location
+            && split_query(url).1.is_empty()
+            && let Some(store) = self.settings().ok().and_then(|settings| settings.store)
+            && bucket(&store) == bucket(url)
+        {
+            return Location::Url(format!("{url}{}", split_query(&store).1));
+        }
+        location.clone()
     }
 
     /// The name of the profile in use, unless `--host` points somewhere else.

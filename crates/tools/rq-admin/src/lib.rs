@@ -9,6 +9,7 @@
 //! - [`commands`]: one module per command;
 //! - [`rqlite`], [`cluster`]: the state of the cluster, which `rq-health` judges;
 //! - [`backup`]: finding, reading, writing and checking backups;
+//! - [`Location`]: the path or URL of a backup or an archive;
 //! - [`Context`]: connection, output and confirmation;
 //! - [`statistics`]: finding tables whose statistics are missing or outdated;
 //! - [`files`], [`unit_file`]: writing configuration files and systemd units;
@@ -19,6 +20,7 @@ pub mod cli;
 pub mod cluster;
 pub mod commands;
 mod context;
+mod location;
 
 pub mod files;
 pub mod rqlite;
@@ -30,4 +32,5 @@ pub mod unit_file;
 /// otherwise be compiled again in each program that awaits it.
 use async_recursion::async_recursion as boxed;
 pub use context::{Context, ShellSession};
+pub use location::Location;
 pub use rq_text::{command_line, counted};

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand, ValueHint};
-use rq_admin::cli::RecoveryTarget;
+use rq_admin::{Location, cli::RecoveryTarget};
 use rq_mount_protocol::{
     directory::{SIZE_LIMITS, parse_name},
     patterns::check_pattern,
@@ -138,7 +138,7 @@ pub struct AppSource {
     pub at: Option<RecoveryTarget>,
     /// Backup, directory of backups, or archive; a path or a URL [default with --at: the cluster's archive]
     #[arg(long, value_name = "SOURCE", value_hint = ValueHint::AnyPath)]
-    pub from: Option<PathBuf>,
+    pub from: Option<Location>,
 }
 
 fn pattern(text: &str) -> Result<String, String> {

@@ -47,7 +47,7 @@ impl StoredDirectory {
         source: &AppSource,
     ) -> Result<(ScratchDirectory, Self), Failure> {
         let (scratch, database, origin) =
-            Box::pin(fetch_database(context, source.from.as_deref(), source.at.as_ref())).await?;
+            Box::pin(fetch_database(context, source.from.as_ref(), source.at.as_ref())).await?;
         check_integrity(&database, context.progress()).await?;
         let readers = Readers::of_file(&database, scratch.path())
             .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;

@@ -24,7 +24,6 @@ use rq_terminal::{
     terminal::StandardInput,
 };
 
-use crate::Context;
 use crate::backup::{
     catalog::{self, BackupFile},
     cloud,
@@ -32,6 +31,7 @@ use crate::backup::{
     leftovers::ScratchDirectory,
     wal_copy,
 };
+use crate::{Context, Location};
 
 /// The decrypted and decompressed input to send.
 pub(crate) struct BackupInput {
@@ -99,7 +99,7 @@ impl BackupInput {
     ///
     /// # Errors
     /// It cannot be read, or is a truncated SQLite file.
-    pub(crate) async fn open(context: &Context, path: &Path) -> Result<Self, Failure> {
+    pub(crate) async fn open(context: &Context, path: &Location) -> Result<Self, Failure> {
         let shown = context.progress();
         let downloaded = match cloud::bucket(path)? {
             Some(bucket) => {
@@ -125,23 +125,24 @@ impl BackupInput {
         })
     }
 
-    /// Detects and validates the format of a file. `downloaded` is the local copy if `path` is a URL.
+    /// Detects and validates the format of a file. `downloaded` is the local copy if `location` is a URL.
     /// `identities` is called only if the file is encrypted.
     ///
     /// # Errors
     /// As [`BackupInput::open`].
     pub(crate) fn examine(
-        path: &Path,
+        location: &Location,
         downloaded: Option<File>,
         identities: impl FnOnce() -> Result<Identities, Failure>,
     ) -> Result<Self, Failure> {
-        let is_stream = path == Path::new("-");
-        let name = if is_stream { "standard input".to_owned() } else { path.display().to_string() };
+        let name = location.input_name();
         let unreadable = |error: io::Error| catalog::unreadable(&name, &error);
         let (mut database, mut recovered) = (None, None);
-        let (reader, length): (Box<dyn Read + Send>, _) = if is_stream {
+        let (reader, length): (Box<dyn Read + Send>, _) = if location.is_stream() {
             (Box::new(StandardInput::open()), None)
         } else {
+            // For a downloaded object, the path serves only as its name in errors.
+            let path = location.local().unwrap_or(Path::new(&name));
             let file;
             let opened = while_responsive(path, |path| open_file(path, downloaded));
             (file, recovered) = opened.map_err(unreadable)??;
@@ -165,12 +166,18 @@ impl BackupInput {
         let ((head, reader), length) =
             (peek(reader).map_err(undecodable)?, length.filter(|_| !is_decoded));
         let kind = if head.starts_with(SQLITE_MAGIC) { Kind::Sqlite } else { Kind::Sql };
+        let unknown_format = || {
+            let message = format!(
+                "{name} is neither a SQLite file nor a SQL script in UTF-8, or in UTF-16 with a byte-order mark, \
+                 uncompressed or compressed with gzip or zstd"
+            );
+            Failure::new(Exit::Invalid, message)
+        };
         let (head, reader, length) = match kind {
             Kind::Sqlite => (head, reader, length),
             Kind::Sql => {
-                let script = codec::peek(reader, Script::HEAD_BYTES)
-                    .and_then(|(_, reader)| Script::open(reader))
-                    .map_err(unreadable)?;
+                let (_, reader) = codec::peek(reader, Script::HEAD_BYTES).map_err(unreadable)?;
+                let script = Script::open(reader).map_err(|_| unknown_format())?;
                 let length = length.filter(|_| !script.is_converted());
                 let invalid = |error| Failure::new(Exit::Invalid, format!("{name}: {error}"));
                 let (head, reader) = peek_script(Box::new(script)).map_err(invalid)?;
@@ -182,10 +189,7 @@ impl BackupInput {
         }
         // Servers decompress more formats, and could load as a database what the user confirmed as a SQL script.
         if kind == Kind::Sql && !is_text(&head[..head.len().min(SCHEMA_PROBE_BYTES)]) {
-            let message = format!(
-                "{name} is neither a SQLite file nor a UTF-8 or UTF-16 SQL script, uncompressed or compressed with gzip or zstd"
-            );
-            return Err(Failure::new(Exit::Invalid, message));
+            return Err(unknown_format());
         }
         if kind == Kind::Sqlite {
             check_length(&name, &head, length, database.as_deref())?;
@@ -276,7 +280,7 @@ pub(crate) fn key_failure(name: &impl std::fmt::Display, error: &DecryptError) -
 /// Downloads an object into an anonymous temporary file.
 pub(crate) async fn download(
     bucket: &Blob,
-    path: &Path,
+    path: &Location,
     shown: ProgressMode,
 ) -> Result<File, Failure> {
     let unwritable = |error: io::Error| {
@@ -293,12 +297,12 @@ pub(crate) async fn download(
 
 /// Checks a backup against its manifest, if it has one, and returns its metadata.
 async fn compare(
-    path: &Path,
+    location: &Location,
     downloaded: Option<&File>,
     shown: ProgressMode,
 ) -> Result<Option<BackupFile>, Failure> {
     // A missing or special file is dealt with later, when it is read.
-    let Ok(copy) = BackupFile::find(path).await else { return Ok(None) };
+    let Ok(copy) = BackupFile::find(location).await else { return Ok(None) };
     let damaged = |reason: &str| Failure::new(Exit::Invalid, format!("{} is {reason}", copy.path));
     let manifest = match &copy.manifest {
         Ok(manifest) => manifest,
@@ -307,6 +311,8 @@ async fn compare(
     };
     let unreadable =
         |error: io::Error| Failure::new(Exit::Failed, format!("{}: {error}", copy.path));
+    let name = location.to_string();
+    let path = location.local().unwrap_or(Path::new(&name));
     let open = || bounded(path, |path| File::open(path));
     let file = downloaded.map_or_else(open, File::try_clone).map_err(unreadable)?;
     let progress = Progress::begin("reading", Some(copy.bytes), shown);

@@ -1,7 +1,9 @@
 //! Turns a backup into a local SQLite file for inspection, whatever its location and compression.
 
 use std::{
-    env, fs,
+    env,
+    ffi::OsString,
+    fs,
     io::{self, Read, Write as _},
     path::{Path, PathBuf},
     sync::mpsc,
@@ -64,10 +66,10 @@ pub(crate) async fn examine(
     }
     copy.warn_about_origin();
     let scratch = scratch()?;
-    let (folder, path, of) = (scratch.path().to_owned(), PathBuf::from(&copy.path), copy.clone());
+    let (folder, of) = (scratch.path().to_owned(), copy.clone());
     let work = async {
-        let stored = match cloud::bucket(&path)? {
-            None => path,
+        let stored = match cloud::bucket(&copy.path)? {
+            None => OsString::from(copy.path.clone()).into(),
             Some(bucket) => {
                 let stored = folder.join("stored");
                 let file = fs::File::create(&stored).map_err(|error| scratch_error(&error))?;
@@ -87,7 +89,7 @@ pub(crate) async fn examine(
     match work.await {
         Ok((database, input, checksum)) => {
             if input.is_without_wal() {
-                catalog::warn_about_ignored_wal(Path::new(&copy.path)).await;
+                catalog::warn_about_ignored_wal(&copy.path).await;
             }
             let BackupInput { kind, coverage, .. } = input;
             let coverage = coverage.with_manifest_of(Some(copy));
@@ -164,7 +166,7 @@ fn verify_stored(
     identities: &Identities,
     shown: ProgressMode,
 ) -> Result<(PathBuf, BackupInput, Digest), Failure> {
-    let name = &copy.path;
+    let name = &copy.path.to_string();
     let damaged =
         |reason: &str| Failure::new(Exit::Invalid, format!("{name} is damaged: {reason}"));
     let unreadable = |error: io::Error| Failure::new(Exit::Failed, format!("{name}: {error}"));
@@ -177,8 +179,8 @@ fn verify_stored(
     {
         return Err(damaged("its SHA-256 does not match its manifest"));
     }
-    let downloaded = (stored != Path::new(name)).then(open).transpose()?;
-    let mut source = BackupInput::examine(Path::new(name), downloaded, || Ok(identities.clone()))?;
+    let downloaded = copy.path.local().is_none().then(open).transpose()?;
+    let mut source = BackupInput::examine(&copy.path, downloaded, || Ok(identities.clone()))?;
     if source.kind == Kind::Sqlite && source.length.is_some() && source.recovered.is_none() {
         check(name, stored)?;
         return Ok((stored.to_owned(), source, checksum));

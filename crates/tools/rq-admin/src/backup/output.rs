@@ -1,6 +1,7 @@
 //! Writes a backup to a file, a cloud object or standard output. A file or object appears complete or not at all.
 
 use std::{
+    fmt,
     fs::File,
     io::{self, IsTerminal as _, Write as _},
     path::Path,
@@ -12,7 +13,10 @@ use rq_blob::{
 };
 use rq_terminal::failure::{Exit, Failure};
 
-use crate::backup::{cloud, leftovers};
+use crate::{
+    Location,
+    backup::{cloud, leftovers},
+};
 
 /// The destination of a backup.
 pub(crate) enum BackupOutput {
@@ -23,29 +27,26 @@ pub(crate) enum BackupOutput {
 }
 
 impl BackupOutput {
-    /// Checks the destination and starts writing. `-` is standard output.
+    /// Checks the destination and starts writing.
     ///
     /// # Errors
     /// The destination is not writable, or exists and `force` is not set.
-    pub(crate) async fn open(path: &Path, force: bool) -> Result<Self, Failure> {
-        if path == Path::new("-") {
-            if io::stdout().is_terminal() {
-                let message = "standard output is a terminal; name a file, or use a pipe";
-                return Err(Failure::new(Exit::Usage, message));
-            }
+    pub(crate) async fn open(location: &Location, force: bool) -> Result<Self, Failure> {
+        let blob = if let Some(object) = cloud::bucket(location)? {
+            check_object(location, &object, force).await?;
+            object
+        } else if let Some(path) = location.local() {
+            let checked = bounded(path, move |path| Ok(check_file(path, force)));
+            checked.map_err(|error| unwritable(path, &error))??;
+            remove_partial_files(&location.parent());
+            Blob::file(path)
+        } else if io::stdout().is_terminal() {
+            let message = "standard output is a terminal; name a file, or use a pipe";
+            return Err(Failure::new(Exit::Usage, message));
+        } else {
             return Ok(Self::Stdout);
-        }
-        let blob = match cloud::bucket(path)? {
-            Some(object) => check_object(path, &object, force).await.map(|()| object)?,
-            None => {
-                let checked = bounded(path, move |path| Ok(check_file(path, force)));
-                checked.map_err(|error| unwritable(path, &error))??;
-                Blob::file(path)
-            }
         };
-        if let Some(path) = blob.local_path() {
-            remove_partial_files(Path::new(&cloud::parent(&path.to_string_lossy())));
-        }
+
         let temporary_name = TemporaryName::Partial;
         let options =
             UploadOptions { temporary_name, overwrite: force, ..UploadOptions::default() };
@@ -131,7 +132,8 @@ fn change_lock(upload: &Upload, change: fn(&File)) {
 }
 
 /// Removes the `.NAME.XXXXXX.partial` files of killed runs. A running job has a lock on its file.
-pub(crate) fn remove_partial_files(directory: &Path) {
+pub(crate) fn remove_partial_files(directory: &Location) {
+    let Some(directory) = directory.local() else { return };
     let is_partial = |name: &str| {
         let stem = name.strip_prefix('.').and_then(|name| name.strip_suffix(".partial"));
         stem.and_then(|stem| stem.rsplit_once('.')).is_some_and(|(_, random)| {
@@ -143,9 +145,9 @@ pub(crate) fn remove_partial_files(directory: &Path) {
     }));
 }
 
-async fn check_object(url: &Path, object: &Blob, force: bool) -> Result<(), Failure> {
+async fn check_object(url: &Location, object: &Blob, force: bool) -> Result<(), Failure> {
     // In some stores, an object hides the objects below its name. Errors are ignored: a backup needs only write access.
-    if let Ok(Some(prefix)) = cloud::folder(&cloud::join(url, ""))
+    if let Ok(Some(prefix)) = cloud::folder(&url.join(""))
         && prefix.list().await.is_ok_and(|objects| !objects.is_empty())
     {
         let message = format!("{object} is a prefix; use {prefix}, or name a file below it");
@@ -169,7 +171,7 @@ fn check_file(path: &Path, force: bool) -> Result<(), Failure> {
         return Err(Failure::new(Exit::Usage, message));
     }
     if !force && path.symlink_metadata().is_ok() {
-        return Err(exists(path));
+        return Err(exists(path.display()));
     }
     if let Ok(target) = path.read_link() {
         let message = format!(
@@ -184,15 +186,15 @@ fn check_file(path: &Path, force: bool) -> Result<(), Failure> {
 fn failure(blob: &Blob, error: &Error) -> Failure {
     match error {
         Error::File { path, source } if source.kind() == io::ErrorKind::AlreadyExists => {
-            exists(path)
+            exists(path.display())
         }
         Error::File { path, source } => unwritable(path, source),
         _ => cloud::failure(blob, error),
     }
 }
 
-fn exists(path: &Path) -> Failure {
-    Failure::new(Exit::Refused, format!("{} already exists; --force replaces it", path.display()))
+fn exists(name: impl fmt::Display) -> Failure {
+    Failure::new(Exit::Refused, format!("{name} already exists; --force replaces it"))
 }
 
 fn unwritable(path: &Path, error: &io::Error) -> Failure {

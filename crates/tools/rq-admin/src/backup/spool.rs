@@ -3,7 +3,6 @@
 use std::{
     fs::File,
     io::{self, Read, Seek as _},
-    path::Path,
     thread,
 };
 
@@ -15,28 +14,29 @@ use rq_terminal::{
 };
 use tokio::sync::oneshot;
 
-use crate::backup::{catalog::unreadable, cloud, input::download};
+use crate::{
+    Location,
+    backup::{catalog::unreadable, cloud, input::download},
+};
 
 /// Opens a file, standard input for `-`, or a cloud object. Anything but a plain file is first decompressed into a
 /// temporary file.
 ///
 /// # Errors
 /// It cannot be read, or there is no space for the temporary file.
-pub(crate) async fn open(path: &Path, shown: ProgressMode) -> Result<File, Failure> {
-    let name = name(path);
-    let downloaded = match cloud::bucket(path)? {
-        Some(bucket) => Some(download(&bucket, path, shown).await?),
+pub(crate) async fn open(location: &Location, shown: ProgressMode) -> Result<File, Failure> {
+    let name = location.input_name();
+    let downloaded = match cloud::bucket(location)? {
+        Some(bucket) => Some(download(&bucket, location, shown).await?),
         None => None,
     };
-    let path = path.to_owned();
+    let location = location.clone();
     let opened = in_thread(move |_| {
-        if path == Path::new("-") {
-            return decompressed(StandardInput::open());
-        }
-        let mut file = match downloaded {
-            Some(file) => file,
+        let mut file = match (downloaded, location.local()) {
+            (Some(file), _) => file,
             // Opening a pipe waits for its writer, which is no failure of a file system.
-            None => while_responsive(&path, |path| File::open(path))??,
+            (None, Some(path)) => while_responsive(path, |path| File::open(path))??,
+            (None, None) => return decompressed(StandardInput::open()),
         };
         let data = file.metadata()?;
         if data.is_dir() {
@@ -51,11 +51,6 @@ pub(crate) async fn open(path: &Path, shown: ProgressMode) -> Result<File, Failu
         if Compression::detect(&head) == Compression::None { Ok(file) } else { decompressed(file) }
     });
     opened.await?.map_err(|error| unreadable(name, &error))
-}
-
-/// The file's name in messages.
-pub(crate) fn name(path: &Path) -> String {
-    if path == Path::new("-") { "standard input".to_owned() } else { path.display().to_string() }
 }
 
 /// Decompresses a stream into an anonymous temporary file.

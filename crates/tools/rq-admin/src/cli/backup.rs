@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{
     Args, Subcommand, ValueEnum, ValueHint,
-    builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser},
+    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
 };
 use rq_blob::codec::Compression;
 use rq_terminal::settings::duration;
@@ -15,6 +15,7 @@ use super::{
     retention::{Retention, keep_within},
     target::RecoveryTarget,
 };
+use crate::Location;
 
 /// The arguments of `rqctl backup`.
 #[derive(Clone, Debug, Subcommand)]
@@ -41,14 +42,14 @@ pub enum Backup {
     /// List the backups in a directory, oldest first
     List {
         /// Directory, or a URL like `s3://BUCKET/PREFIX/`
-        #[arg(value_name = "DIR", value_hint = ValueHint::DirPath, value_parser = place())]
-        place: PathBuf,
+        #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
+        place: Location,
     },
     /// Show a backup's metadata
     Show {
         /// Backup file or URL, or a directory to use its newest backup
-        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath, value_parser = place())]
-        copy: PathBuf,
+        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath)]
+        copy: Location,
     },
     /// Check a backup's checksum and integrity; exits with code 8 if it is damaged
     ///
@@ -57,8 +58,8 @@ pub enum Backup {
     /// directory (`TMPDIR`).
     Verify {
         /// Backup file or URL, or a directory to use its newest backup
-        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath, value_parser = place())]
-        copy: PathBuf,
+        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath)]
+        copy: Location,
         /// Verify this many randomly chosen backups of a directory instead of the newest
         #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..))]
         sample: Option<u16>,
@@ -78,14 +79,14 @@ pub enum Backup {
     /// Protect a backup from pruning, by rqctl and by automatic backups
     Pin {
         /// Backup file or URL, or a directory to use its newest backup
-        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath, value_parser = place())]
-        copy: PathBuf,
+        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath)]
+        copy: Location,
     },
     /// Let a pinned backup be pruned again
     Unpin {
         /// Backup file or URL, or a directory to use its newest backup
-        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath, value_parser = place())]
-        copy: PathBuf,
+        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath)]
+        copy: Location,
     },
     /// Test a restore in a temporary node; exits with code 8 if a check fails
     ///
@@ -109,8 +110,8 @@ pub struct BackupCreate {
     /// File, URL (`s3://BUCKET/NAME`, `gs://BUCKET/NAME`, `az://CONTAINER/NAME`, `sftp://HOST/PATH`,
     /// `webdavs://HOST/PATH`), or - for standard output. For a
     /// directory, or a name that ends in /, the file is named after the current time
-    #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
-    pub destination: PathBuf,
+    #[arg(value_hint = ValueHint::FilePath)]
+    pub destination: Location,
     /// Backup format
     #[arg(long, value_enum, default_value_t)]
     pub format: BackupFileFormat,
@@ -168,8 +169,8 @@ pub struct BackupCreate {
 #[command(group = clap::ArgGroup::new("rules").required(true).multiple(true))]
 pub struct BackupPrune {
     /// Directory, or a URL like `s3://BUCKET/PREFIX/`
-    #[arg(value_name = "DIR", value_hint = ValueHint::DirPath, value_parser = place())]
-    pub place: PathBuf,
+    #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub place: Location,
     /// Keep this many of the newest backups
     #[arg(long, value_name = "NUMBER", group = "rules")]
     pub keep_last: Option<usize>,
@@ -197,8 +198,8 @@ pub struct BackupPrune {
 #[derive(Args, Clone, Debug)]
 pub struct BackupDrill {
     /// Backup or archive, as for `restore run`, or a directory to use its newest backup
-    #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
-    pub source: PathBuf,
+    #[arg(value_hint = ValueHint::FilePath)]
+    pub source: Location,
     /// Use the newest backup or restore point at or before this time, as for `restore run`
     #[arg(long, alias = "time", value_name = "TIME")]
     pub at: Option<RecoveryTarget>,
@@ -256,8 +257,8 @@ pub enum Restore {
 pub struct RestoreFrom {
     /// SQLite file or SQL dump (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest
     /// backup, or an archive to use its newest restore point. Encrypted data is read with --identity
-    #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
-    pub source: PathBuf,
+    #[arg(value_hint = ValueHint::FilePath)]
+    pub source: Location,
     /// Use the newest backup or restore point at or before this time, like 2026-11-20T10:00Z or "10 minutes ago". For an
     /// archive, also a Raft index, an ID like tx5012, or the name of a hold
     #[arg(long, alias = "time", value_name = "TIME")]
@@ -294,29 +295,4 @@ fn rate(text: &str) -> Result<u64, &'static str> {
     let bytes =
         rq_text::size::parse(text.trim_end_matches("/s")).ok().filter(|bytes| *bytes >= 50_000);
     bytes.ok_or("expected at least 50kB per second, like 500kB or 10MiB")
-}
-
-/// Parses a path, an object store URL, or a `file://` URL.
-pub(super) fn place() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().try_map(parse_location)
-}
-
-/// Accepts a path or an object store URL, and converts a `file://` URL to a path.
-///
-/// # Errors
-/// The URL's scheme is not supported.
-pub fn parse_location(path: PathBuf) -> Result<PathBuf, &'static str> {
-    match path.to_str().and_then(|path| path.split_once("://")) {
-        None if path.to_str().is_some_and(rq_blob::is_mistyped_url) => {
-            Err("a URL has two slashes, as in s3://BUCKET/NAME")
-        }
-        None | Some(("s3" | "gs" | "az" | "sftp" | "webdav" | "webdavs", _)) => Ok(path),
-        Some(("file", path)) => Ok(path.strip_prefix("localhost").unwrap_or(path).into()),
-        Some(("ssh" | "scp", _)) => Err(
-            "use sftp://USER@HOST/PATH, or a pipe: rqctl backup create - | ssh HOST 'cat > FILE'",
-        ),
-        Some(_) => Err(
-            "expected a path, or a URL that starts with s3://, gs://, az://, sftp://, webdav:// or webdavs://",
-        ),
-    }
 }

@@ -4,17 +4,18 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 
-use super::{backup::place, target::RecoveryTarget};
+use super::target::RecoveryTarget;
+use crate::Location;
 
 /// The arguments of `diff`.
 #[derive(Args, Clone, Debug)]
 pub struct Diff {
     /// The old side: a backup, a directory of backups, an archive, or the word cluster [default: the cluster's archive]
-    #[arg(value_name = "A", value_hint = ValueHint::FilePath, value_parser = place())]
-    pub before: Option<PathBuf>,
+    #[arg(value_name = "A", value_hint = ValueHint::FilePath)]
+    pub before: Option<Location>,
     /// The new side [default: the cluster; with --to-at, the location of A]
-    #[arg(value_name = "B", value_hint = ValueHint::FilePath, value_parser = place())]
-    pub after: Option<PathBuf>,
+    #[arg(value_name = "B", value_hint = ValueHint::FilePath)]
+    pub after: Option<Location>,
     /// For A, use the newest backup or restore point at or before this time, as for `restore run`
     #[arg(long, value_name = "TIME")]
     pub at: Option<RecoveryTarget>,
@@ -37,11 +38,11 @@ pub struct Diff {
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct Rehearse {
     /// SQL scripts to run on the copy in order, as for `load` [default: standard input; on a terminal, open rqsh]
-    #[arg(value_name = "SCRIPT", value_hint = ValueHint::FilePath, value_parser = place(), conflicts_with = "command")]
-    pub scripts: Vec<PathBuf>,
+    #[arg(value_name = "SCRIPT", value_hint = ValueHint::FilePath, conflicts_with = "command")]
+    pub scripts: Vec<Location>,
     /// Copy this backup or archive instead of the cluster's current database
-    #[arg(long, value_name = "SOURCE", value_hint = ValueHint::FilePath, value_parser = place())]
-    pub from: Option<PathBuf>,
+    #[arg(long, value_name = "SOURCE", value_hint = ValueHint::FilePath)]
+    pub from: Option<Location>,
     /// Copy the state at this time, from --from or else from the cluster's archive
     #[arg(long, value_name = "TIME")]
     pub at: Option<RecoveryTarget>,

@@ -1,6 +1,6 @@
 //! Arguments of `doctor`.
 
-use std::{path::PathBuf, time::Duration};
+use std::time::Duration;
 
 use clap::{
     Args, ValueHint,
@@ -9,6 +9,8 @@ use clap::{
 use rq_health::{Check, Severity};
 use rq_terminal::settings::duration;
 use serde::de::DeserializeOwned;
+
+use crate::Location;
 
 /// The arguments of `rqctl doctor`.
 #[derive(Args, Clone, Debug)]
@@ -21,7 +23,7 @@ pub struct Doctor {
     pub max_age: Duration,
     /// Directory or URL of backups to compare with [default: the profile's store]
     #[arg(long, value_name = "LOCATION", value_hint = ValueHint::DirPath)]
-    pub backups: Option<PathBuf>,
+    pub backups: Option<Location>,
     /// Checks to leave out, separated by commas
     #[arg(long, value_name = "CHECK", value_parser = named::<Check>(Check::NAMES), value_delimiter = ',')]
     pub skip: Vec<Check>,

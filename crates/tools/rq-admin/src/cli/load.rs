@@ -5,15 +5,16 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum, ValueHint};
 use rq_rows::{Encoding, Format, encoding, number::Mark};
 
-use super::{backup::place, target::RecoveryTarget};
+use super::target::RecoveryTarget;
+use crate::Location;
 
 /// The arguments of `rqctl boot`.
 #[derive(Args, Clone, Debug)]
 pub struct Boot {
     /// SQLite file or SQL dump (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest backup, or an
     /// archive to use its newest restore point
-    #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
-    pub file: PathBuf,
+    #[arg(value_hint = ValueHint::FilePath)]
+    pub file: Location,
     /// Use the newest backup or restore point at or before this time, as for `restore run`
     #[arg(long, value_name = "TIME")]
     pub at: Option<RecoveryTarget>,
@@ -24,8 +25,8 @@ pub struct Boot {
 pub struct Load {
     /// SQLite file, SQL script, or CSV, TSV or JSON rows (with --table): a path, a URL, or - for standard input,
     /// optionally compressed with gzip or zstd
-    #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
-    pub file: PathBuf,
+    #[arg(value_hint = ValueHint::FilePath)]
+    pub file: Location,
     /// Insert the file's rows into this table
     ///
     /// The whole file is validated before the first row is sent, so an invalid or ambiguous file changes nothing.

@@ -23,7 +23,6 @@ pub use self::{
     archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, StaleAction, Store, parse_store},
     backup::{
         Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, Restore, RestoreFrom,
-        parse_location,
     },
     batch::Batch,
     cluster::{Health, Leader, Node, NodeState, Roll, Snapshot, Status, Transaction},

@@ -5,7 +5,7 @@ use std::io::{Cursor, Read};
 use rq_backup::{DUMP_PROBE_BYTES, has_empty_schema, skip_comments};
 use rq_blob::codec::Compression;
 
-use super::{location::File, manifest::Manifest};
+use super::{manifest::Manifest, storage::File};
 
 /// The SQL dump of a database without tables, as rq and rqlite write it.
 const EMPTY_DUMP: &[u8] = b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCOMMIT;\n";

@@ -14,7 +14,7 @@ use super::{
     manifest::Manifest,
     time::{time_in_name, whole_seconds},
 };
-use crate::backup::cloud;
+use crate::Location;
 
 /// The state of a backup that was taken while its node reported damage.
 const FROM_DAMAGED_DATABASE: &str = "from a damaged database";
@@ -39,7 +39,7 @@ pub(crate) struct Verified {
 #[derive(Clone, Debug)]
 pub(crate) struct BackupFile {
     /// Its path or URL, in the form that other commands accept.
-    pub(crate) path: String,
+    pub(crate) path: Location,
     /// The size of the file.
     pub(crate) bytes: u64,
     /// The time according to the name or the attributes of the file.
@@ -85,9 +85,9 @@ impl ManifestProblem {
 }
 
 impl BackupFile {
-    /// Its path, or its URL without parameters.
+    /// The name of the file or object.
     pub(super) fn name(&self) -> &str {
-        cloud::bare(&self.path)
+        self.path.file_name()
     }
 
     /// The best available estimate of when the backup was taken.
@@ -127,7 +127,7 @@ impl BackupFile {
             Err(problem) => problem.mismatched.as_deref(),
         };
         BackupFacts {
-            name: cloud::file_name(&self.path),
+            name: self.path.file_name(),
             time: manifest.map_or(self.time(), |manifest| manifest.time),
             is_undated: manifest.is_none() && self.is_undated(),
             cluster: manifest.and_then(|manifest| manifest.cluster.as_deref()),

@@ -9,7 +9,12 @@ use std::{
 use rq_backup::MANIFEST_SUFFIX;
 use rq_blob::timeout::bounded;
 
-use crate::backup::cloud;
+use crate::Location;
+
+/// The backup that a location names: the target of a link, or else the location itself.
+pub(super) fn resolve(location: &Location) -> Location {
+    location.local().and_then(target_of).map_or_else(|| location.clone(), Location::Local)
+}
 
 /// The backup to which a symbolic or hard link leads; `None` if `path` is itself the backup.
 pub(super) fn target_of(path: &Path) -> Option<PathBuf> {
@@ -18,7 +23,7 @@ pub(super) fn target_of(path: &Path) -> Option<PathBuf> {
 
 fn find_target(path: &Path) -> Option<PathBuf> {
     let file = path.metadata().ok().filter(fs::Metadata::is_file)?;
-    let directory = PathBuf::from(cloud::parent(path.to_str()?));
+    let directory = Path::new(".").join(path.parent()?);
     if path.is_symlink() {
         let target = path.canonicalize().ok()?;
         // A backup may have been moved to another disk without its manifest.

@@ -1,6 +1,6 @@
 //! Finds the backups in a directory and reads their manifests.
 
-use std::{collections::HashSet, path::Path};
+use std::collections::HashSet;
 
 use futures_util::{StreamExt as _, stream};
 use jiff::Timestamp;
@@ -16,12 +16,12 @@ use super::{
     empty::probe_empty,
     entry::{BackupFile, ManifestProblem},
     links,
-    location::{Directory, File},
     manifest::Manifest,
+    storage::{Directory, File},
     time::now,
     verified,
 };
-use crate::backup::cloud;
+use crate::Location;
 
 /// Appended to a backup's name to name its manifest.
 pub(crate) const SUFFIX: &str = rq_backup::MANIFEST_SUFFIX;
@@ -37,14 +37,13 @@ impl BackupFile {
     ///
     /// # Errors
     /// The file does not exist.
-    pub(crate) async fn find(path: &Path) -> Result<Self, Failure> {
-        let target = links::target_of(path);
-        let path = target.as_deref().unwrap_or(path);
-        let file = File::of(path)?;
+    pub(crate) async fn find(path: &Location) -> Result<Self, Failure> {
+        let path = links::resolve(path);
+        let file = File::of(&path)?;
         let (bytes, modified) = file.stat().await?;
         let manifest = read_manifest(&file, bytes).await?;
         let mut backup = Self::new(&file, (bytes, modified), manifest, now()).await;
-        backup.path = path.display().to_string();
+        backup.path = path;
         backup.is_pinned = file.with_suffix(PIN_SUFFIX)?.stat().await.is_ok();
         backup.verified = backup.read_verified().await;
         Ok(backup)
@@ -57,9 +56,9 @@ impl BackupFile {
         manifest: Result<Manifest, ManifestProblem>,
         now: Timestamp,
     ) -> Self {
-        let path = file.to_string();
+        let path = file.location();
         Self {
-            estimated_time: dating::estimate(cloud::file_name(&path), modified, now),
+            estimated_time: dating::estimate(path.file_name(), modified, now),
             is_empty: probe_empty(file, bytes, manifest.as_ref().ok()).await,
             path,
             bytes,
@@ -76,9 +75,9 @@ impl BackupFile {
         if failure.exit != Exit::Invalid {
             return failure;
         }
-        let others = list_beside(Path::new(&self.path)).await;
-        let name = cloud::file_name(&self.path);
-        let lower = others.iter().take_while(|other| cloud::file_name(&other.path) != name);
+        let others = list_beside(&self.path).await;
+        let name = self.path.file_name();
+        let lower = others.iter().take_while(|other| other.path.file_name() != name);
         let older = lower.filter(|other| other.has_data()).last();
         Failure { message: format!("{}{}", failure.message, advice(older)), ..failure }
     }
@@ -123,10 +122,10 @@ pub(crate) async fn list(folder: &Directory) -> Result<Vec<BackupFile>, Failure>
 
 /// Lists the backups in the directory of a file. Errors are ignored, because credentials that may
 /// only write are enough for a backup. Restores make their own checks.
-pub(crate) async fn list_beside(path: &Path) -> Vec<BackupFile> {
-    match Directory::of(Path::new(&cloud::parent(&path.to_string_lossy()))) {
-        Ok(directory) if path != Path::new("-") => list(&directory).await.unwrap_or_default(),
-        _ => Vec::new(),
+pub(crate) async fn list_beside(path: &Location) -> Vec<BackupFile> {
+    match Directory::of(&path.parent()) {
+        Ok(directory) => list(&directory).await.unwrap_or_default(),
+        Err(_) => Vec::new(),
     }
 }
 
@@ -167,10 +166,10 @@ pub(crate) fn sort(backups: &mut [BackupFile], now: Timestamp) {
 /// Adds the target of a link to a listing, unless it is listed already.
 async fn add_link_target(
     backups: &mut Vec<BackupFile>,
-    target: &Path,
+    target: &Location,
     is_pinned: bool,
 ) -> Result<(), Failure> {
-    if let Some(listed) = backups.iter_mut().find(|backup| Path::new(&backup.path) == target) {
+    if let Some(listed) = backups.iter_mut().find(|backup| backup.path == *target) {
         listed.is_pinned |= is_pinned;
     } else {
         backups.push(BackupFile { is_external: true, ..BackupFile::find(target).await? });
@@ -195,7 +194,7 @@ pub(crate) async fn inventory(folder: &Directory) -> Result<Inventory, Failure> 
         let file = folder.file(&entry.name)?;
         match file.local_path().and_then(links::target_of) {
             // Releases before 0.8.0 put a pin next to the link.
-            Some(target) => linked.push((target, has(&entry.name, PIN_SUFFIX))),
+            Some(target) => linked.push((Location::Local(target), has(&entry.name, PIN_SUFFIX))),
             None => found.push((entry, file)),
         }
     }

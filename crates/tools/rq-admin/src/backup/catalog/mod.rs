@@ -9,19 +9,15 @@ mod empty;
 mod entry;
 mod links;
 mod listing;
-mod location;
 mod manifest;
 mod neighbors;
 mod newest;
 mod preservation;
+mod storage;
 mod time;
 mod verified;
 
-use std::{
-    fs,
-    os::unix::fs::PermissionsExt as _,
-    path::{Path, PathBuf},
-};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
 use rq_archive::At;
 use rq_blob::timeout::bounded;
@@ -39,20 +35,20 @@ pub(crate) use self::{
     empty::is_empty_database,
     entry::{BackupFile, TestResult},
     listing::{SUFFIX, inventory, list, list_beside},
-    location::{Directory, File, is_directory, replace, unreadable},
     manifest::{Compression, Exclusions, Manifest},
     neighbors::{warn_about_files_after_point, warn_about_ignored_wal, warn_about_later_files},
     newest::{admit, hidden_by},
     preservation::preserve_replaced,
+    storage::{Directory, File, is_directory, may_be_archive, replace, unreadable},
     time::{age, name_by_time, time_in_name, whole_seconds},
 };
-use crate::store_timeout;
+use crate::{Location, store_timeout};
 
 /// Writes the manifest next to a backup.
 ///
 /// # Errors
 /// It cannot be written.
-pub(crate) async fn write_manifest(path: &Path, manifest: &Manifest) -> Result<(), Failure> {
+pub(crate) async fn write_manifest(path: &Location, manifest: &Manifest) -> Result<(), Failure> {
     File::of(path)?.with_suffix(SUFFIX)?.write(manifest.text()).await
 }
 
@@ -60,7 +56,10 @@ pub(crate) async fn write_manifest(path: &Path, manifest: &Manifest) -> Result<(
 ///
 /// # Errors
 /// The manifest cannot be written, or the name is taken as far as the credentials can tell.
-pub(crate) async fn write_first_manifest(path: &Path, manifest: &Manifest) -> Result<(), Failure> {
+pub(crate) async fn write_first_manifest(
+    path: &Location,
+    manifest: &Manifest,
+) -> Result<(), Failure> {
     let file = File::of(path)?;
     if !matches!(file.stat().await, Err(Failure { exit: Exit::Unauthorized, .. })) {
         return write_manifest(path, manifest).await;
@@ -71,9 +70,7 @@ pub(crate) async fn write_first_manifest(path: &Path, manifest: &Manifest) -> Re
             Err(Failure::new(Exit::Refused, format!("{file} already exists; --force replaces it")))
         }
         // Some stores need read access for a conditional write. A name with the time in microseconds is new.
-        Err(_) if time_in_name(super::cloud::bare(&file.to_string())).is_some() => {
-            write_manifest(path, manifest).await
-        }
+        Err(_) if time_in_name(&path.bare()).is_some() => write_manifest(path, manifest).await,
         Err(failure) => Err(failure),
     }
 }
@@ -83,7 +80,7 @@ pub(crate) async fn write_first_manifest(path: &Path, manifest: &Manifest) -> Re
 ///
 /// # Errors
 /// It cannot be written.
-pub(crate) async fn announce_replacement(path: &Path, new: &Manifest) -> Result<(), Failure> {
+pub(crate) async fn announce_replacement(path: &Location, new: &Manifest) -> Result<(), Failure> {
     let old = match BackupFile::find(path).await {
         Ok(backup) => backup.manifest.ok(),
         Err(Failure { exit: Exit::NotFound, .. }) => None,
@@ -120,7 +117,7 @@ pub(crate) fn set_mode(path: &Path, mode: u32) -> Result<(), Failure> {
 ///
 /// # Errors
 /// It cannot be removed.
-pub(crate) async fn remove_manifest(path: &Path) -> Result<(), Failure> {
+pub(crate) async fn remove_manifest(path: &Location) -> Result<(), Failure> {
     File::of(path)?.with_suffix(SUFFIX)?.remove().await
 }
 
@@ -129,7 +126,7 @@ pub(crate) async fn remove_manifest(path: &Path) -> Result<(), Failure> {
 /// # Errors
 /// It cannot be removed.
 pub(crate) async fn remove(copy: &BackupFile) -> Result<(), Failure> {
-    let path = Path::new(&copy.path);
+    let path = &copy.path;
     File::of(path)?.remove().await?;
     // Ignore errors: a leftover verification record has no effect without the manifest.
     drop(copy.note()?.remove().await);
@@ -140,7 +137,7 @@ pub(crate) async fn remove(copy: &BackupFile) -> Result<(), Failure> {
 ///
 /// # Errors
 /// The directory has no backup, or its newest is damaged, empty, or from a different cluster than earlier ones.
-pub(crate) async fn resolve(path: &Path) -> Result<PathBuf, Failure> {
+pub(crate) async fn resolve(path: &Location) -> Result<Location, Failure> {
     resolve_at(path, None).await
 }
 
@@ -148,24 +145,20 @@ pub(crate) async fn resolve(path: &Path) -> Result<PathBuf, Failure> {
 ///
 /// # Errors
 /// No backup matches, or `at` is given and the path is not a directory.
-pub(crate) async fn resolve_at(path: &Path, at: Option<At>) -> Result<PathBuf, Failure> {
+pub(crate) async fn resolve_at(path: &Location, at: Option<At>) -> Result<Location, Failure> {
     resolve_among(path, at, true).await
 }
 
 /// Like [`resolve_at`], without warnings about other backups.
-pub(crate) async fn resolve_quietly(path: &Path, at: Option<At>) -> Result<PathBuf, Failure> {
+pub(crate) async fn resolve_quietly(path: &Location, at: Option<At>) -> Result<Location, Failure> {
     resolve_among(path, at, false).await
 }
 
-async fn resolve_among(path: &Path, at: Option<At>, warns: bool) -> Result<PathBuf, Failure> {
-    if at.is_some_and(|at| at != At::Latest)
-        && !path.to_string_lossy().contains("://")
-        && path != Path::new("-")
-        && store_timeout::is_missing(path)
+async fn resolve_among(path: &Location, at: Option<At>, warns: bool) -> Result<Location, Failure> {
+    if at.is_some_and(|at| at != At::Latest) && path.local().is_some_and(store_timeout::is_missing)
     {
         let message = format!(
-            "{} does not exist; the archive or the backups must be reachable from the machine on which rqctl runs",
-            path.display()
+            "{path} does not exist; the archive or the backups must be reachable from the machine on which rqctl runs"
         );
         return Err(Failure::new(Exit::Usage, message));
     }
@@ -179,25 +172,27 @@ async fn resolve_among(path: &Path, at: Option<At>, warns: bool) -> Result<PathB
         }
         At::Time(time) => Some(time),
         At::Index(_) | At::Txid(_) => {
-            let message = format!(
-                "{} is not an archive, so --at requires a time like 2026-11-20T10:00Z",
-                path.display()
-            );
+            let message =
+                format!("{path} is not an archive, so --at requires a time like 2026-11-20T10:00Z");
             return Err(Failure::new(Exit::Usage, message));
         }
     };
     if !is_directory(path) {
         if at.is_some() {
-            let message = format!("--at requires a directory, and {} is not one", path.display());
+            let message = format!("--at requires a directory, and {path} is not one");
             return Err(Failure::new(Exit::Usage, message));
         }
-        return Ok(links::target_of(path).unwrap_or_else(|| path.to_owned()));
+        return Ok(links::resolve(path));
     }
     choose(path, at, warns).await
 }
 
 /// Chooses the most advanced backup of a directory, among those taken up to `at`.
-async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result<PathBuf, Failure> {
+async fn choose(
+    path: &Location,
+    at: Option<jiff::Timestamp>,
+    warns: bool,
+) -> Result<Location, Failure> {
     let inventory = inventory(&Directory::of(path)?).await?;
     let mut copies = if warns { inventory.with_warnings() } else { inventory.backups.clone() };
     let mut scripts = Vec::new();
@@ -239,9 +234,9 @@ async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result
         }
     }
     match (newest, oldest) {
-        (Some(newest), _) => Ok(newest.path.clone().into()),
+        (Some(newest), _) => Ok(newest.path.clone()),
         (None, Some(oldest)) => {
-            let message = format!("the oldest backup in {} is from {oldest}", path.display());
+            let message = format!("the oldest backup in {path} is from {oldest}");
             Err(Failure::new(Exit::NotFound, message))
         }
         (None, None) => Err(no_backups(path).await),
@@ -249,17 +244,16 @@ async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result
 }
 
 /// Explains why a directory has no backups. The usual reason is that it contains an archive.
-pub(crate) async fn no_backups(path: &Path) -> Failure {
-    let name = path.display();
+pub(crate) async fn no_backups(path: &Location) -> Failure {
     let content = match async { Directory::of(path)?.find_unknown_data().await }.await {
         Ok(Some(data)) if data.is_old_litestream() => {
-            return Failure::new(Exit::Invalid, format!("{name}: {data}"));
+            return Failure::new(Exit::Invalid, format!("{path}: {data}"));
         }
         Ok(Some(_)) => ", but it has other files",
         Ok(None) | Err(_) => "",
     };
     let message = format!(
-        "no backups in {name}{content}; if it is an archive, use rqctl archive points and rqctl restore run"
+        "no backups in {path}{content}; if it is an archive, use rqctl archive points and rqctl restore run"
     );
     Failure::new(Exit::NotFound, message)
 }

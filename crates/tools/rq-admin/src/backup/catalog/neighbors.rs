@@ -1,6 +1,6 @@
 //! Warns about the files that the choice of a backup, or its reading, skips.
 
-use std::{cmp::Reverse, path::Path};
+use std::cmp::Reverse;
 
 use jiff::Timestamp;
 use rq_backup::{DirectoryEntry, ignored_wal_warning, later_files_warning};
@@ -9,26 +9,26 @@ use rq_terminal::terminal::warn;
 use super::{
     entry::BackupFile,
     listing::Inventory,
-    location::{Directory, File},
+    storage::{Directory, File},
 };
-use crate::backup::cloud;
+use crate::Location;
 
 const REMEDY: &str = "name that file instead of the directory";
 
 /// Warns about the files in `directory` that were modified after the backup `chosen`, and not after
 /// `at`. Returns their paths.
 pub(crate) async fn warn_about_later_files(
-    directory: &Path,
+    directory: &Location,
     inventory: &Inventory,
     chosen: &BackupFile,
     at: Option<Timestamp>,
-) -> Vec<String> {
+) -> Vec<Location> {
     // The backup may be the target of a link, in another directory.
-    let Ok((_, modified)) = async { File::of(Path::new(&chosen.path))?.stat().await }.await else {
+    let Ok((_, modified)) = async { File::of(&chosen.path)?.stat().await }.await else {
         return Vec::new();
     };
     let is_later = |file: &DirectoryEntry| {
-        let listed = inventory.backups.iter().find(|it| cloud::file_name(&it.path) == file.name);
+        let listed = inventory.backups.iter().find(|it| it.path.file_name() == file.name);
         match listed {
             Some(backup) if is_proven_older(backup, chosen, modified) => false,
             // This file ranks last only for its lack of a date, and `chosen` may be a fresh copy.
@@ -38,15 +38,15 @@ pub(crate) async fn warn_about_later_files(
             _ => file.modified > modified,
         }
     };
-    let name = cloud::file_name(&chosen.path);
+    let name = chosen.path.file_name();
     let files =
         inventory.files.iter().filter(|file| file.is_alternative_to(name) && is_later(file));
-    warn_about(directory, &chosen.path, files.collect(), at)
+    warn_about(directory, &chosen.path.to_string(), files.collect(), at)
 }
 
 /// Like [`warn_about_later_files`], for a restore point of the archive in `directory`.
 pub(crate) async fn warn_about_files_after_point(
-    directory: &Path,
+    directory: &Location,
     time: Timestamp,
     at: Option<Timestamp>,
 ) {
@@ -56,7 +56,7 @@ pub(crate) async fn warn_about_files_after_point(
     };
     let is_proven_older = |file: &DirectoryEntry| {
         inventory.backups.iter().any(|backup| {
-            cloud::file_name(&backup.path) == file.name
+            backup.path.file_name() == file.name
                 && backup.manifest.as_ref().is_ok_and(|manifest| manifest.time <= time)
         })
     };
@@ -66,16 +66,16 @@ pub(crate) async fn warn_about_files_after_point(
 }
 
 fn warn_about(
-    directory: &Path,
+    directory: &Location,
     chosen: &str,
     mut files: Vec<&DirectoryEntry>,
     at: Option<Timestamp>,
-) -> Vec<String> {
+) -> Vec<Location> {
     files.retain(|file| at.is_none_or(|at| file.modified <= at));
     files.sort_by_key(|file| (Reverse(file.modified), &file.name));
-    let path = |file: &&DirectoryEntry| cloud::join(directory, &file.name).display().to_string();
-    let paths: Vec<_> = files.iter().map(path).collect();
-    if let Some(warning) = later_files_warning(chosen, &paths, REMEDY) {
+    let paths: Vec<_> = files.iter().map(|file| directory.join(&file.name)).collect();
+    let names: Vec<_> = paths.iter().map(Location::to_string).collect();
+    if let Some(warning) = later_files_warning(chosen, &names, REMEDY) {
         warn(&warning);
     }
     paths
@@ -96,14 +96,12 @@ fn is_proven_older(other: &BackupFile, chosen: &BackupFile, modified: Timestamp)
 }
 
 /// Warns if a file beside the SQLite file at `path` looks like its WAL. The caller has applied none.
-pub(crate) async fn warn_about_ignored_wal(path: &Path) {
-    let location = path.display().to_string();
-    let directory = cloud::parent(&location);
+pub(crate) async fn warn_about_ignored_wal(path: &Location) {
     // Permission to read one file is enough for a restore.
-    let Ok(files) = async { Directory::of(Path::new(&directory))?.entries().await }.await else {
+    let Ok(files) = async { Directory::of(&path.parent())?.entries().await }.await else {
         return;
     };
-    if let Some(wal) = files.iter().find(|file| file.may_be_wal_of(cloud::file_name(&location))) {
-        warn(&ignored_wal_warning(&location, &wal.name));
+    if let Some(wal) = files.iter().find(|file| file.may_be_wal_of(path.file_name())) {
+        warn(&ignored_wal_warning(&path.to_string(), &wal.name));
     }
 }

@@ -1,12 +1,10 @@
 //! Guards against backups that would hide the real data, by the rule of [`NewestBackup`].
 
-use std::path::Path;
-
 use rq_backup::{NewestBackup, OtherBackup, split_preserved_name};
 use rq_terminal::failure::{Exit, Failure};
 
 use super::{entry::BackupFile, manifest::Manifest, time::whole_seconds};
-use crate::{backup::cloud, command_line};
+use crate::{Location, command_line};
 
 impl BackupFile {
     /// The ID of the cluster that it was taken from, if known.
@@ -58,12 +56,11 @@ pub(crate) fn hidden_by<'a>(
 /// # Errors
 /// It is empty, or from a different cluster than earlier backups. The message names the alternatives.
 pub(super) fn check_newest(
-    directory: &Path,
+    directory: &Location,
     newest: &BackupFile,
     backups: &[BackupFile],
 ) -> Result<(), Failure> {
     let hidden = hidden_by(newest, &backups.iter().collect::<Vec<_>>());
-    let directory = directory.display();
     let problem = match hidden {
         _ if newest.is_empty => "an empty database",
         Some(_) => "from a different cluster than earlier backups",
@@ -83,16 +80,16 @@ pub(super) fn check_newest(
             "\nIf the new cluster has all the data, move {} elsewhere",
             hidden.path
         )),
-        _ => message.push_str(&format!("\n{}", how_to_accept(&directory.to_string()))),
+        _ => message.push_str(&format!("\n{}", how_to_accept(directory))),
     }
     Err(Failure::new(Exit::Refused, message))
 }
 
-fn how_to_accept(directory: &str) -> String {
+fn how_to_accept(directory: &Location) -> String {
     format!(
         "Delete any backup that was made with the wrong profile. If the new cluster has all the data, as after a \
          restore or a recovery, record that once, under its profile: rqctl backup create {} --force",
-        command_line(&[directory])
+        command_line(&[directory.to_string()])
     )
 }
 
@@ -111,17 +108,17 @@ pub(crate) struct Admission {
 /// # Errors
 /// It is empty, and would hide or replace a backup with data that is not known to be from the same cluster.
 pub(crate) async fn admit(
-    destination: &Path,
-    path: &Path,
+    destination: &Location,
+    path: &Location,
     manifest: &Manifest,
     backups: &[BackupFile],
     force: bool,
 ) -> Result<Admission, Failure> {
     let is_empty = manifest.empty == Some(true);
-    if manifest.is_partial() || path == Path::new("-") {
+    if manifest.is_partial() || path.is_stream() {
         return Ok(Admission::default());
     }
-    let directory = &cloud::parent(&path.display().to_string());
+    let directory = &path.parent();
     let own = manifest.cluster.as_deref();
     let is_own = |backup: &BackupFile| own.is_some() && backup.cluster() == own;
     if is_empty {

@@ -1,7 +1,5 @@
 //! Keeps a backup that `backup create FILE --force` would replace with one that may lack its data.
 
-use std::path::Path;
-
 use rq_backup::preserved_name;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -11,21 +9,20 @@ use rq_terminal::{
 use super::{
     entry::BackupFile,
     listing::SUFFIX,
-    location::{Directory, File},
     manifest::Manifest,
+    storage::{Directory, File},
 };
-use crate::{backup::cloud, store_timeout};
+use crate::{Location, store_timeout};
 
 /// Gives the backup at `path` another name, unless `new` continues it. Returns whether it did.
 ///
 /// # Errors
 /// The backup cannot be examined or kept, and so must not be replaced.
-pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<bool, Failure> {
-    let location = path.display().to_string();
-    let name = cloud::file_name(&location);
+pub(crate) async fn preserve_replaced(path: &Location, new: &Manifest) -> Result<bool, Failure> {
+    let name = path.file_name();
     let (suffix, reason) = match BackupFile::find(path).await {
         // Replacing a hard link leaves the backup under its own name.
-        Ok(old) if old.path != location => return Ok(false),
+        Ok(old) if old.path != *path => return Ok(false),
         Ok(old) => match reason_to_preserve(&old, new) {
             Some(found) => found,
             None => return Ok(false),
@@ -37,8 +34,8 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
         }
         Err(failure) => return Err(failure),
     };
-    let directory = Directory::of(Path::new(&cloud::parent(&location)))?;
-    let previous = format!("the previous backup at {location} {reason}");
+    let directory = Directory::of(&path.parent())?;
+    let previous = format!("the previous backup at {path} {reason}");
     let kept = keep(&directory, name, &suffix).await.map_err(|failure| {
         let message = format!(
             "no backup was made: {previous}, and cannot be kept: {}. Move it, or use another name",
@@ -52,14 +49,11 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
 
 /// Whether a local file may be another cluster's backup, as after it was copied without its manifest.
 fn has_unknown_origin(old: &BackupFile) -> bool {
+    let Some(path) = old.path.local() else { return false };
     let lacks_manifest = old.manifest.as_ref().is_err_and(|problem| !problem.is_damaged());
     // A job that removes its manifest after every run must not fill the disk with kept files.
-    let is_first = store_timeout::is_missing(Path::new(&format!("{}.unknown", old.path)));
-    lacks_manifest
-        && old.bytes > 0
-        && !old.is_empty
-        && store_timeout::is_file(Path::new(&old.path))
-        && is_first
+    let is_first = store_timeout::is_missing(&path.with_added_extension("unknown"));
+    lacks_manifest && old.bytes > 0 && !old.is_empty && store_timeout::is_file(path) && is_first
 }
 
 /// The suffix for the name of a backup that must be kept, and the reason.

@@ -4,13 +4,11 @@
 //! The manifest is not rewritten for this: a new backup with the same name may have replaced it during the
 //! verification.
 
-use std::path::Path;
-
 use rq_terminal::failure::Failure;
 
 use super::{
     entry::{BackupFile, TestResult, Verified},
-    location::File,
+    storage::File,
     time::{now, whole_seconds},
 };
 
@@ -22,7 +20,7 @@ const DRILL_FAILED: &str = " drill-failed";
 
 impl BackupFile {
     pub(super) fn note(&self) -> Result<File, Failure> {
-        File::of(Path::new(&self.path))?.with_suffix(SUFFIX)
+        File::of(&self.path)?.with_suffix(SUFFIX)
     }
 
     /// Reads the record. It is ignored if it is unreadable or has another backup's checksum.

@@ -21,7 +21,7 @@ use serde_json::json;
 
 use super::store::{amount, find_catalog, location, open_at, with};
 use crate::{
-    Context,
+    Context, Location,
     backup::{
         catalog::{self, BackupFile},
         input::{BackupInput, describe_source},
@@ -29,7 +29,6 @@ use crate::{
         leftovers::ScratchDirectory,
     },
     commands::restore::file,
-    store_timeout,
 };
 
 /// The restore point to use, with its archive.
@@ -46,15 +45,14 @@ pub(crate) struct ChosenPoint {
 /// has both, the newer one is used, unless `prefers_archive` is set.
 pub(crate) async fn choose(
     context: &Context,
-    source: &Path,
+    source: &Location,
     at: Option<At>,
     prefers_archive: bool,
 ) -> Result<Option<ChosenPoint>, Failure> {
-    let Some(url) =
-        source.to_str().filter(|url| url.contains("://") || store_timeout::is_dir(source))
-    else {
+    if !catalog::may_be_archive(source) {
         return Ok(None);
-    };
+    }
+    let url = &source.to_string();
     // An invalid identity file must not look like a missing archive below.
     context.identities()?;
     let copy = match async { BackupFile::find(&catalog::resolve_quietly(source, at).await?).await }
@@ -80,7 +78,7 @@ pub(crate) async fn choose(
     let plan = with(&catalog, move |catalog| catalog.plan(at.unwrap_or_default())).await;
     if let Some(copy) = copy {
         let is_newer = plan.as_ref().is_ok_and(|plan| plan.point.time >= copy.time());
-        let newer = if is_newer { "the archive" } else { &copy.path };
+        let newer = if is_newer { "the archive" } else { &copy.path.to_string() };
         rq_terminal::terminal::warn(&format!(
             "{url} contains both an archive and backups; using {newer}, which is newer"
         ));
@@ -274,5 +272,5 @@ impl ChosenPoint {
 /// Opens a restored file that is about to be unlinked.
 fn open_temporary(path: &Path) -> Result<BackupInput, Failure> {
     let file = fs::File::open(path).map_err(|error| catalog::unreadable(path.display(), &error))?;
-    BackupInput::examine(path, Some(file), || Ok(Identities::default()))
+    BackupInput::examine(&path.into(), Some(file), || Ok(Identities::default()))
 }

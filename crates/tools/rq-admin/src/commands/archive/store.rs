@@ -1,13 +1,11 @@
 //! Opens an archive, runs its blocking calls on a thread, and converts its errors.
 
-use std::path::Path;
-
 use rq_archive::{Archive, Catalog, Error};
 use rq_blob::{encryption::Recipients, without_foreign_files};
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
-    Context,
+    Context, Location,
     backup::{cloud, input::key_failure},
     cli::ArchiveUrl,
     store_timeout,
@@ -18,9 +16,8 @@ pub(in crate::commands) async fn location(
     context: &Context,
     given: Option<&str>,
 ) -> Result<String, Failure> {
-    let locate = |url: &str| context.locate(Path::new(url)).display().to_string();
     if let Some(url) = given {
-        return Ok(locate(url));
+        return Ok(context.locate(&Location::of(url)).to_string());
     }
     let reported = async { Ok::<_, Failure>(context.client()?.status().await?.archive) };
     let failure = match reported.await {
@@ -50,15 +47,14 @@ pub(in crate::commands) async fn location(
 
 /// Whether a location is a local path at which this machine has no directory.
 pub(in crate::commands) fn is_missing_directory(url: &str) -> bool {
-    let path = url.strip_prefix("file://").unwrap_or(url);
-    !path.contains("://") && !store_timeout::is_dir(Path::new(path))
+    Location::of(url).local().is_some_and(|path| !store_timeout::is_dir(path))
 }
 
 /// Adapts the URL that a node reports. The profile knows best how to reach the bucket from this machine.
 pub(in crate::commands) fn reachable_url(context: &Context, reported: &str) -> String {
-    let bare = cloud::bare(reported);
-    let located = context.locate(Path::new(bare)).display().to_string();
-    if located == bare { without_foreign_files(reported) } else { located }
+    let bare = Location::of(Location::of(reported).bare());
+    let located = context.locate(&bare);
+    if located == bare { without_foreign_files(reported) } else { located.to_string() }
 }
 
 /// Opens an archive for reading, with the user's identities.
@@ -130,10 +126,7 @@ fn failure(archive: &Archive, error: &Error) -> Failure {
             return Failure::new(Exit::Failed, error.to_string());
         }
         Error::Store(error) => {
-            return cloud::failure(
-                &cloud::join(Path::new(&archive.to_string()), "").display(),
-                error,
-            );
+            return cloud::failure(&Location::of(archive.to_string()).join(""), error);
         }
         Error::Key(error) => return key_failure(archive, error),
         Error::Database(_) | Error::Interrupted | Error::NotInWalMode(_) => Exit::Failed,

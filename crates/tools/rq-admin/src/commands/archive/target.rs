@@ -1,13 +1,11 @@
 //! Looks up the hold that `--at` names.
 
-use std::path::Path;
-
 use rq_archive::{At, Catalog, Hold};
 use rq_terminal::failure::{Exit, Failure};
 
 use super::store::{list, with};
 use crate::{
-    Context,
+    Context, Location,
     cli::{ArchiveUrl, RecoveryTarget},
     store_timeout,
 };
@@ -23,17 +21,18 @@ pub(super) async fn resolve(catalog: &Catalog, target: &RecoveryTarget) -> Resul
 /// Resolves a target at a location that may have backups instead of an archive.
 pub(in crate::commands) async fn resolve_in(
     context: &Context,
-    location: &Path,
+    location: &Location,
     target: &RecoveryTarget,
 ) -> Result<At, Failure> {
-    if matches!(target, RecoveryTarget::Point(_)) || store_timeout::is_file(location) {
+    if matches!(target, RecoveryTarget::Point(_))
+        || location.local().is_some_and(store_timeout::is_file)
+    {
         return resolve_among(&[], target);
     }
-    match list(context, &ArchiveUrl { url: Some(location.display().to_string()) }).await {
+    match list(context, &ArchiveUrl { url: Some(location.to_string()) }).await {
         Err(Failure { exit: Exit::NotFound, .. }) => {
             resolve_among(&[], target).map_err(|failure| {
-                let message =
-                    format!("{}. There is no archive at {}", failure.message, location.display());
+                let message = format!("{}. There is no archive at {location}", failure.message);
                 Failure { message, ..failure }
             })
         }

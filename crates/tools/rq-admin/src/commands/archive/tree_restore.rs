@@ -21,11 +21,11 @@ use super::{
     tree::{self, ArchiveTree, Archives},
 };
 use crate::{
-    Context,
+    Context, Location,
     backup::{catalog, integrity::scratch},
     cli::{ArchiveUrl, RecoveryTarget, RestoreFrom},
     commands::restore::file,
-    counted, store_timeout,
+    counted,
 };
 
 /// What is done with the restore point of each database.
@@ -90,10 +90,10 @@ pub(in crate::commands) async fn run(
 /// Adds advice to the error of another kind of restore, if its source has the archives of a directory.
 pub(in crate::commands) async fn advise(
     context: &Context,
-    source: &Path,
+    source: &Location,
     failure: Failure,
 ) -> Failure {
-    match open_at(context, &source.to_string_lossy()) {
+    match open_at(context, &source.to_string()) {
         Ok(root) if failure.exit == Exit::NotFound => with_tree_advice(&root, failure).await,
         _ => failure,
     }
@@ -242,20 +242,19 @@ async fn report(
 /// The archives below `source`, if `to` names a directory. A new name without an extension may be a file or a directory.
 async fn find_source(
     context: &Context,
-    source: &Path,
+    source: &Location,
     to: &Path,
 ) -> Result<Option<ArchiveTree>, Failure> {
-    let is_url = |path: &Path| path.to_string_lossy().contains("://");
-    let is_directory = catalog::is_directory(to);
-    let may_be_directory = to.extension().is_none() && !to.exists() && to != Path::new("-");
-    if is_url(to)
+    let target = Location::of(to);
+    let is_directory = catalog::is_directory(&target);
+    let may_be_directory = to.extension().is_none() && !to.exists();
+    if target.local() != Some(to)
         || !(is_directory || may_be_directory)
-        || !(is_url(source) || store_timeout::is_dir(source))
+        || !catalog::may_be_archive(source)
     {
         return Ok(None);
     }
-    let listed =
-        async { ArchiveTree::list(open_at(context, &source.to_string_lossy())?).await }.await;
+    let listed = async { ArchiveTree::list(open_at(context, &source.to_string())?).await }.await;
     let tree = if is_directory { Some(listed?) } else { listed.ok() };
     let Some(tree) = tree.filter(ArchiveTree::has_many) else { return Ok(None) };
     Ok((is_directory || catalog::list(&catalog::Directory::of(source)?).await?.is_empty())

@@ -1,6 +1,6 @@
 //! Compares a cluster or a data directory with a directory of backups, for `doctor` and `recover`.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use rq_health::{
     Check, Problem, Severity,
@@ -12,7 +12,7 @@ use rq_terminal::{
 };
 
 use crate::{
-    Context,
+    Context, Location,
     backup::catalog::{self, Directory},
 };
 
@@ -33,13 +33,16 @@ impl ReferenceBackup {
     /// # Errors
     /// The given location cannot be read, or has no backup with a known log position.
     #[crate::boxed(?Send)]
-    pub async fn find(context: &Context, given: Option<&Path>) -> Result<Option<Self>, Failure> {
+    pub async fn find(
+        context: &Context,
+        given: Option<&Location>,
+    ) -> Result<Option<Self>, Failure> {
         if let Some(location) = given {
             return Box::pin(Self::within(&context.locate(location))).await.map(Some);
         }
         let Some(store) = context.settings().ok().and_then(|it| it.store) else { return Ok(None) };
         let found =
-            tokio::time::timeout(STORE_TIMEOUT, Box::pin(Self::within(Path::new(&store)))).await;
+            tokio::time::timeout(STORE_TIMEOUT, Box::pin(Self::within(&Location::of(store)))).await;
         match found {
             Ok(Ok(backup)) => return Ok(Some(backup)),
             Ok(Err(failure)) if failure.exit == Exit::NotFound => {}
@@ -59,7 +62,7 @@ impl ReferenceBackup {
         .rated(Check::Backups, Severity::Warning)
     }
 
-    async fn within(location: &Path) -> Result<Self, Failure> {
+    async fn within(location: &Location) -> Result<Self, Failure> {
         let directory = Directory::of(location)?;
         let all = catalog::list(&directory).await?;
         let backups: Vec<_> =
@@ -69,12 +72,11 @@ impl ReferenceBackup {
             for warning in catalog::index_conflicts(backup, &all) {
                 warn(&warning);
             }
-            Some(Self { path: backup.path.clone(), position: backup.position()? })
+            Some(Self { path: backup.path.to_string(), position: backup.position()? })
         });
         found.ok_or_else(|| {
             let message = format!(
-                "{} has no full backup by rqctl backup create to compare with; rqctl status compares automatic backups",
-                location.display()
+                "{location} has no full backup by rqctl backup create to compare with; rqctl status compares automatic backups"
             );
             Failure::new(Exit::NotFound, message)
         })

@@ -32,10 +32,9 @@ use super::{
     job,
 };
 use crate::{
-    Context,
+    Context, Location,
     backup::{
         catalog::{self, Compression, Exclusions, Manifest},
-        cloud,
         encryptor::{Encryptor, recipients},
         inspector::{Digest, Inspected, Inspector, Kind},
         integrity::check_integrity,
@@ -63,7 +62,7 @@ const NODE_CHECK_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 #[crate::boxed(?Send)]
 pub async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failure> {
     let destination = context.locate(&args.destination);
-    let location = destination.display().to_string();
+    let label = destination.bare();
     let work = Box::pin(async {
         let encrypt_to = chosen_recipients(context, args)?;
         let args = &BackupCreate { destination, encrypt_to, ..args.clone() };
@@ -74,13 +73,13 @@ pub async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failur
         }
         create_unless_recent(context, args, &params).await
     });
-    cron::run(context, &args.cron, &job::describe(cloud::bare(&location)), work).await
+    cron::run(context, &args.cron, &job::describe(&label), work).await
 }
 
 /// The public keys of `--encrypt-to`, or else the profile's. Those do not apply to a name that promises a plain file.
 fn chosen_recipients(context: &Context, args: &BackupCreate) -> Result<Vec<String>, Failure> {
     let may_encrypt = catalog::is_directory(&args.destination)
-        || cloud::bare(&args.destination.to_string_lossy()).ends_with(encryption::SUFFIX);
+        || args.destination.bare().ends_with(encryption::SUFFIX);
     // Invalid settings fail the backup later, when it connects.
     match context.settings().ok().filter(|_| may_encrypt && args.encrypt_to.is_empty()) {
         None => Ok(recipients(&args.encrypt_to)?.keys()),
@@ -92,12 +91,11 @@ fn chosen_recipients(context: &Context, args: &BackupCreate) -> Result<Vec<Strin
 }
 
 /// Warns if the backup at `path` is not encrypted, but others in its directory are.
-async fn warn_about_plaintext(args: &BackupCreate, path: &Path) {
-    if !args.encrypt_to.is_empty() || path == Path::new("-") {
+async fn warn_about_plaintext(args: &BackupCreate, path: &Location) {
+    if !args.encrypt_to.is_empty() || path.is_stream() {
         return;
     }
-    let Ok(directory) = catalog::Directory::of(Path::new(&cloud::parent(&path.to_string_lossy())))
-    else {
+    let Ok(directory) = catalog::Directory::of(&path.parent()) else {
         return;
     };
     let is_encrypted_backup = |name: &str| {
@@ -109,8 +107,7 @@ async fn warn_about_plaintext(args: &BackupCreate, path: &Path) {
     if directory.entries().await.is_ok_and(|all| all.iter().any(|it| is_encrypted_backup(&it.name)))
     {
         warn(&format!(
-            "{} is not encrypted, unlike other backups there. Use --encrypt-to, which rqctl profile set can save",
-            path.display()
+            "{path} is not encrypted, unlike other backups there. Use --encrypt-to, which rqctl profile set can save"
         ));
     }
 }
@@ -120,8 +117,12 @@ pub(in crate::commands) async fn save_unchecked(
     context: &Context,
     client: &Client,
     directory: PathBuf,
-) -> Result<PathBuf, Failure> {
-    let args = BackupCreate { destination: directory, no_check: true, ..BackupCreate::default() };
+) -> Result<Location, Failure> {
+    let args = BackupCreate {
+        destination: Location::Local(directory),
+        no_check: true,
+        ..BackupCreate::default()
+    };
     let time = catalog::now();
     let path = destination(&args, time)?;
     let client = context.without_default_timeout(client);
@@ -134,8 +135,7 @@ pub(in crate::commands) async fn save_unchecked(
 
 /// Warns about a misleading file name: `.sql` for a SQLite file, or `USER@HOST:FILE` as for `scp`.
 fn warn_about_name(args: &BackupCreate) {
-    let name = args.destination.to_string_lossy();
-    let name = cloud::bare(&name);
+    let name = &args.destination.bare();
     if Path::new(plain_name(name)).extension().is_some_and(|it| it == "sql")
         && args.format != BackupFileFormat::Sql
     {
@@ -189,8 +189,8 @@ async fn recent_backup(
     let age = catalog::age(copy.time(), catalog::now());
     let text = format!("nothing to do: {} is {age} old", copy.path);
     let data = json!({ "path": copy.path, "created": false, "bytes": copy.bytes });
-    context.done(&text, &copy.path, data)?;
-    Ok(Some(job::output(PathBuf::from(&copy.path), copy.time(), copy.bytes)))
+    context.done(&text, &copy.path.to_string(), data)?;
+    Ok(Some(job::output(copy.path.clone(), copy.time(), copy.bytes)))
 }
 
 /// `--dry-run`: checks that a backup could be made, and prints its destination.
@@ -212,7 +212,7 @@ async fn plan(context: &Context, args: &BackupCreate, params: &Params) -> Result
     warn_about_plaintext(args, &path).await;
     let of =
         args.node.as_ref().map_or_else(|| "the leader".to_owned(), |name| format!("node {name}"));
-    let change = format!("This backs up the database of {of} to {}", path.display());
+    let change = format!("This backs up the database of {of} to {path}");
     let request = format!("GET {}?{}", paths::BACKUP, params.encode());
     context.agree(&change, None, &[request.trim_end_matches('?').to_owned()]).map(drop)
 }
@@ -287,8 +287,8 @@ async fn attempt(
     interruption::set_remainder("the backup may have been written");
     let finished = finish(target, &path, args.force, &manifest).await;
     finished.inspect_err(|_| interruption::set_remainder("no backup was made"))?;
-    if let Some(mode) = args.file_mode {
-        catalog::set_mode(&path, mode)?;
+    if let Some((mode, file)) = args.file_mode.zip(path.local()) {
+        catalog::set_mode(file, mode)?;
     }
     warn_about_plaintext(args, &path).await;
     if manifest.damaged {
@@ -486,11 +486,11 @@ pub async fn find_tables(client: &Client, wanted: &[String]) -> Result<Vec<Strin
 /// describes both until the new one is in place.
 pub(super) async fn finish(
     target: BackupOutput,
-    path: &Path,
+    path: &Location,
     replaces: bool,
     manifest: &Manifest,
 ) -> Result<(), Failure> {
-    if path == Path::new("-") {
+    if path.is_stream() {
         return target.finish().await;
     }
     if replaces {
@@ -515,24 +515,24 @@ pub(super) async fn finish(
 }
 
 /// The file to write: the given path, or a timestamped file if that is a directory.
-pub(super) fn destination(args: &BackupCreate, time: Timestamp) -> Result<PathBuf, Failure> {
+pub(super) fn destination(args: &BackupCreate, time: Timestamp) -> Result<Location, Failure> {
     let named = &args.destination;
     if !catalog::is_directory(named) {
         return Ok(named.clone());
     }
-    if cloud::folder(named)?.is_none() && !store_timeout::is_dir(named) {
-        let message = format!("directory {} does not exist; create it first", named.display());
+    if named.local().is_some_and(|path| !store_timeout::is_dir(path)) {
+        let message = format!("directory {named} does not exist; create it first");
         return Err(Failure::new(Exit::NotFound, message));
     }
     let form = if args.format == BackupFileFormat::Sql { ".sql" } else { ".sqlite" };
     let compressed = compression(args).suffix();
     let encrypted = if args.encrypt_to.is_empty() { "" } else { encryption::SUFFIX };
-    Ok(cloud::join(named, &catalog::name_by_time(time, &format!("{form}{compressed}{encrypted}"))))
+    Ok(named.join(&catalog::name_by_time(time, &format!("{form}{compressed}{encrypted}"))))
 }
 
 /// The compression: from the flags, or else from the file name.
 fn compression(args: &BackupCreate) -> Compression {
-    let of_name = rq_blob::codec::compression_of(cloud::bare(&args.destination.to_string_lossy()));
+    let of_name = rq_blob::codec::compression_of(&args.destination.bare());
     match args.compress {
         Some(Some(compression)) => compression,
         Some(None) if of_name == Compression::None => Compression::Gzip,
@@ -638,22 +638,17 @@ pub(super) fn params(args: &BackupCreate) -> Result<Params, Failure> {
     if !args.tables.is_empty() && args.format != BackupFileFormat::Sql {
         return Err(Failure::new(Exit::Usage, "--tables requires --format=sql"));
     }
-    if args.encrypt_to.is_empty()
-        && cloud::bare(&args.destination.to_string_lossy()).ends_with(encryption::SUFFIX)
-    {
+    if args.encrypt_to.is_empty() && args.destination.bare().ends_with(encryption::SUFFIX) {
         return Err(Failure::new(
             Exit::Usage,
             "the name ends in .age, but there is no --encrypt-to",
         ));
     }
-    if args.destination == Path::new("-") && (args.retries > 0 || args.max_age.is_some()) {
+    if args.destination.is_stream() && (args.retries > 0 || args.max_age.is_some()) {
         let message = "--retries and --max-age cannot be used with standard output";
         return Err(Failure::new(Exit::Usage, message));
     }
-    if args.file_mode.is_some()
-        && (args.destination == Path::new("-")
-            || args.destination.to_string_lossy().contains("://"))
-    {
+    if args.file_mode.is_some() && args.destination.local().is_none() {
         return Err(Failure::new(Exit::Usage, "--file-mode requires a local file or directory"));
     }
     let params = Params {
@@ -675,14 +670,14 @@ pub(super) fn params(args: &BackupCreate) -> Result<Params, Failure> {
     Ok(if Exclusions::of(args).is_empty() { params } else { exclude::whole_database(params) })
 }
 
-fn report(context: &Context, path: &Path, manifest: &Manifest) -> Result<(), Failure> {
+fn report(context: &Context, path: &Location, manifest: &Manifest) -> Result<(), Failure> {
     let Manifest { bytes, sha256, .. } = manifest;
-    let name = path.display().to_string();
+    let name = path.to_string();
     let mut text = format!("{name}: {}, SHA-256 {sha256}", friendly_bytes(*bytes));
     if !manifest.excluded.is_empty() {
         text = format!("{text}; partial, {}", manifest.excluded);
     }
-    if path == Path::new("-") || context.is_in_shell() {
+    if path.is_stream() || context.is_in_shell() {
         // Standard output holds other data.
         context.say(&text);
         return Ok(());

@@ -112,7 +112,8 @@ async fn open_source(
     chosen: RestoreSource,
     identities: &Identities,
 ) -> Result<OpenedSource, Failure> {
-    let open = |database: &Path| BackupInput::examine(database, None, || Ok(identities.clone()));
+    let open =
+        |database: &Path| BackupInput::examine(&database.into(), None, || Ok(identities.clone()));
     match chosen {
         RestoreSource::Point(_) => {
             let fetched = chosen.fetch(context).await?;
@@ -136,7 +137,7 @@ async fn open_source(
             let input = open(&examined.database)?;
 
             let files = TemporaryFiles { _point: None, _backup: Some(examined) };
-            Ok(OpenedSource { name: file.path, input, files })
+            Ok(OpenedSource { name: file.path.to_string(), input, files })
         }
     }
 }

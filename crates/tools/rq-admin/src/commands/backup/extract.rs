@@ -14,7 +14,7 @@ use rq_terminal::{
 
 use super::create::{destination, download, finish, params};
 use crate::{
-    Context,
+    Context, Location,
     backup::{
         catalog,
         inspector::Kind,
@@ -41,9 +41,9 @@ pub(in crate::commands) async fn save_tables(
     client: &Client,
     directory: PathBuf,
     tables: Vec<String>,
-) -> Result<PathBuf, Failure> {
+) -> Result<Location, Failure> {
     let args = BackupCreate {
-        destination: directory,
+        destination: Location::Local(directory),
         format: BackupFileFormat::Sql,
         tables: tables.clone(),
         no_check: true,
@@ -57,7 +57,7 @@ pub(in crate::commands) async fn save_tables(
     let mut target = BackupOutput::open(&path, false).await?;
     let manifest = download(context, &args, &params, &client, &mut target, time).await?;
     let Some(dump) = target.file().map(Path::to_owned) else {
-        return Err(Failure::new(Exit::Failed, format!("{} is not a local file", path.display())));
+        return Err(Failure::new(Exit::Failed, format!("{path} is not a local file")));
     };
     let _phase = Phase::begin("checking the saved tables");
     let temporary = scratch()?;

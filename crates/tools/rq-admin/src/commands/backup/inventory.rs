@@ -1,7 +1,5 @@
 //! `backup list` and `backup show`: print the metadata of backups.
 
-use std::path::Path;
-
 use rq_api::status::friendly_bytes;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -9,12 +7,12 @@ use rq_terminal::{
 };
 
 use crate::{
-    Context,
+    Context, Location,
     backup::catalog::{self, BackupFile, Directory},
 };
 
 /// `backup list`.
-pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure> {
+pub(super) async fn list(context: &Context, place: &Location) -> Result<(), Failure> {
     let copies = catalog::inventory(&Directory::of(place)?).await?.with_warnings();
     if copies.is_empty() {
         match catalog::no_backups(place).await {
@@ -42,7 +40,7 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
         };
         let (time, size) = (catalog::whole_seconds(copy.time()), friendly_bytes(copy.bytes));
         vec![
-            copy.path.clone(),
+            copy.path.to_string(),
             time,
             catalog::age(copy.time(), now),
             size,
@@ -55,7 +53,7 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
     let header = ["BACKUP", "TIME", "AGE", "SIZE", "FORMAT", "INDEX", "VERIFIED", "STATE"];
     context.print(&Report {
         data: copies.iter().map(BackupFile::data).collect(),
-        names: copies.iter().map(|copy| copy.path.clone()).collect(),
+        names: copies.iter().map(|copy| copy.path.to_string()).collect(),
         text: if copies.is_empty() {
             String::new()
         } else {
@@ -65,12 +63,12 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
 }
 
 /// `backup show`.
-pub(super) async fn show(context: &Context, path: &Path) -> Result<(), Failure> {
+pub(super) async fn show(context: &Context, path: &Location) -> Result<(), Failure> {
     let copy = BackupFile::find(&catalog::resolve(path).await?).await?;
     let row = |name: &str, value: String| vec![name.to_owned(), value];
     let time = catalog::whole_seconds(copy.time());
     let mut rows = vec![
-        row("backup", copy.path.clone()),
+        row("backup", copy.path.to_string()),
         row("time", format!("{time}, {} ago", catalog::age(copy.time(), catalog::now()))),
         row("size", friendly_bytes(copy.bytes)),
     ];
@@ -107,7 +105,7 @@ pub(super) async fn show(context: &Context, path: &Path) -> Result<(), Failure> 
     rows.extend(copy.is_pinned.then(|| row("pinned", "yes".to_owned())));
     context.print(&Report {
         data: copy.data(),
-        names: vec![copy.path.clone()],
+        names: vec![copy.path.to_string()],
         text: table(&[], rows),
     })
 }

@@ -1,6 +1,6 @@
 //! Supports `backup create` under cron: describes the job, and prevents needless runs.
 
-use std::{path::PathBuf, time::Duration};
+use std::time::Duration;
 
 use jiff::Timestamp;
 use rq_api::status::Store;
@@ -9,7 +9,7 @@ use rq_terminal::failure::Failure;
 use tokio::time::timeout;
 
 use crate::{
-    Context,
+    Context, Location,
     backup::catalog::{self, BackupFile, Directory},
     cli::BackupCreate,
     cluster::MEMBER_TIMEOUT,
@@ -30,7 +30,7 @@ pub(super) fn describe(destination: &str) -> Job<'_> {
 }
 
 /// The result of a run that has made or reused this backup.
-pub(super) fn output(path: PathBuf, time: Timestamp, bytes: u64) -> JobOutput {
+pub(super) fn output(path: Location, time: Timestamp, bytes: u64) -> JobOutput {
     JobOutput {
         gauges: vec![time.as_second().to_string(), bytes.to_string()],
         environment: vec![("RQ_BACKUP", path.into())],

@@ -1,13 +1,11 @@
 //! `backup pin` and `unpin`. A pin is a small file next to the backup, so that it also serves one without a manifest.
 
-use std::path::Path;
-
 use rq_backup::PIN_SUFFIX;
 use rq_terminal::failure::Failure;
 use serde_json::json;
 
 use crate::{
-    Context,
+    Context, Location,
     backup::catalog::{self, BackupFile, File},
     command_line,
 };
@@ -15,19 +13,20 @@ use crate::{
 /// Pins or unpins a backup.
 pub(super) async fn set(
     context: &Context,
-    location: &Path,
+    location: &Location,
     is_pinned: bool,
 ) -> Result<(), Failure> {
     let path = catalog::resolve(location).await?;
     let mut backup = BackupFile::find(&path).await?;
     let mut pins = vec![File::of(&path)?.with_suffix(PIN_SUFFIX)?];
-    if !is_pinned && path != location && !catalog::is_directory(location) {
+    if !is_pinned && path != *location && !catalog::is_directory(location) {
         // Releases before 0.8.0 put the pin next to a link.
         let pin = File::of(location)?.with_suffix(PIN_SUFFIX)?;
         backup.is_pinned |= pin.stat().await.is_ok();
         pins.push(pin);
     }
-    let (name, data) = (&backup.path, json!({ "path": backup.path, "pinned": is_pinned }));
+    let (name, data) =
+        (&backup.path.to_string(), json!({ "path": backup.path, "pinned": is_pinned }));
     let (verb, state, inverse) =
         if is_pinned { ("pins", "pinned", "unpin") } else { ("unpins", "not pinned", "pin") };
     if backup.is_pinned == is_pinned {

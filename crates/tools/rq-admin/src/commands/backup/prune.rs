@@ -29,7 +29,7 @@ struct RetentionDecision {
 
 /// `backup prune`.
 pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), Failure> {
-    let place = args.place.display();
+    let place = &args.place;
     let copies = catalog::inventory(&Directory::of(&args.place)?).await?.with_warnings();
     if copies.is_empty() {
         terminal::warn(&catalog::no_backups(&args.place).await.message);
@@ -170,7 +170,7 @@ fn report(decisions: &[RetentionDecision], is_done: bool) -> Report {
     let row = |RetentionDecision { copy, reasons }: &RetentionDecision| {
         let what = if reasons.is_empty() { "remove" } else { "keep" };
         let (time, size) = (catalog::whole_seconds(copy.time()), friendly_bytes(copy.bytes));
-        vec![what.to_owned(), copy.path.clone(), time, size, reasons.join(", ")]
+        vec![what.to_owned(), copy.path.to_string(), time, size, reasons.join(", ")]
     };
     let data = |RetentionDecision { copy, reasons }: &RetentionDecision| {
         let (keep, removed) = (!reasons.is_empty(), reasons.is_empty() && is_done);
@@ -180,7 +180,7 @@ fn report(decisions: &[RetentionDecision], is_done: bool) -> Report {
     let header = ["", "BACKUP", "TIME", "SIZE", "REASON"];
     Report {
         data: decisions.iter().map(data).collect(),
-        names: old.map(|decisions| decisions.copy.path.clone()).collect(),
+        names: old.map(|decisions| decisions.copy.path.to_string()).collect(),
         text: if decisions.is_empty() {
             String::new()
         } else {
@@ -224,7 +224,7 @@ mod tests {
         let manifest =
             if is_checked { Ok(manifest) } else { Err(ManifestProblem::none("no manifest")) };
         BackupFile {
-            path: time.to_string(),
+            path: crate::Location::of(time.to_string()),
             bytes: 1,
             manifest,
             is_empty: false,

@@ -1,6 +1,6 @@
 //! `backup verify`: reads a whole backup and checks its integrity.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use rq_api::status::friendly_bytes;
 use rq_terminal::{
@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::age::BackupAge;
 use crate::{
-    Context,
+    Context, Location,
     backup::{
         catalog::{self, BackupFile, Directory, TestResult},
         integrity::{VerifiedBackup, examine},
@@ -22,18 +22,18 @@ use crate::{
 /// `backup verify`.
 pub(super) async fn verify(
     context: &Context,
-    path: &Path,
+    path: &Location,
     age_limit: Option<Duration>,
 ) -> Result<(), Failure> {
     let copy = BackupFile::find(&catalog::resolve(path).await?).await?;
     context.print_unless_quiet(&read(context, &copy).await?)?;
-    BackupAge::of(&copy).check(&copy.path, age_limit)
+    BackupAge::of(&copy).check(&copy.path.to_string(), age_limit)
 }
 
 /// `backup verify --sample`, or `--all` without a `count`. Continues after a failure, and reports them all.
 pub(super) async fn several(
     context: &Context,
-    path: &Path,
+    path: &Location,
     count: Option<u16>,
     age_limit: Option<Duration>,
 ) -> Result<(), Failure> {
@@ -41,9 +41,8 @@ pub(super) async fn several(
         return Err(Failure::new(
             Exit::Usage,
             format!(
-                "{} requires a directory, and {} is not one",
+                "{} requires a directory, and {path} is not one",
                 if count.is_some() { "--sample" } else { "--all" },
-                path.display()
             ),
         ));
     }
@@ -54,7 +53,7 @@ pub(super) async fn several(
     let mut backups = inventory.with_warnings();
     if let Some(newest) = backups.iter().rfind(|backup| backup.has_data()).or(backups.last()) {
         catalog::warn_about_later_files(path, &inventory, newest, None).await;
-        failures.extend(BackupAge::of(newest).check(&newest.path, age_limit).err());
+        failures.extend(BackupAge::of(newest).check(&newest.path.to_string(), age_limit).err());
     }
     if let Some(count) = count {
         backups = fastrand::choose_multiple(backups, count.into());
@@ -127,7 +126,7 @@ async fn read(context: &Context, copy: &BackupFile) -> Result<Report, Failure> {
     };
     Ok(Report {
         data: json!({ "path": copy.path, "sound": true, "bytes": bytes, "sha256": sha256, "manifest": has_manifest, "age_seconds": age.seconds() }),
-        names: vec![copy.path.clone()],
+        names: vec![copy.path.to_string()],
         text: format!(
             "{} is valid: {}, SHA-256 {sha256}, {compared}, {age}\n",
             copy.path,

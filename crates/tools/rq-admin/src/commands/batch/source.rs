@@ -6,7 +6,7 @@ use rq_sql::split::HiddenLineDetector;
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
-    Context,
+    Context, Location,
     backup::{input::BackupInput, inspector::Kind},
     cli::Batch,
     commands::restore::up_section::without_down_sections,
@@ -38,7 +38,7 @@ pub(super) fn statement(context: &Context, args: &Batch) -> Result<String, Failu
             }
             (None, _) => read(context, Path::new("-"))?,
         };
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    Ok(rq_text::line_without_mark(&text).to_owned())
 }
 
 /// The file from which a later run can read the statement again.
@@ -53,7 +53,8 @@ pub(super) fn file(args: &Batch) -> Option<&Path> {
 
 /// Reads a file, or standard input for `-`, as `load` reads a script.
 fn read(context: &Context, path: &Path) -> Result<String, Failure> {
-    let input = BackupInput::examine(path, None, || context.identities())?;
+    let location = if path == Path::new("-") { Location::Stream } else { path.into() };
+    let input = BackupInput::examine(&location, None, || context.identities())?;
     let name = input.name.clone();
     let invalid = |reason: &str| Failure::new(Exit::Invalid, format!("{name}: {reason}"));
     if input.kind != Kind::Sql {

@@ -19,7 +19,7 @@ use serde_json::json;
 
 use super::{report, rows};
 use crate::{
-    Context,
+    Context, Location,
     backup::{
         catalog::unreadable, integrity::scratch, leftovers::ScratchDirectory, spool::in_thread,
     },
@@ -52,11 +52,11 @@ pub async fn run(context: &Context, args: &Diff) -> Result<(), Failure> {
     if args.rows {
         rows::check_format(context)?;
     }
-    let default_after =
-        if args.to_at.is_some() { args.before.as_deref() } else { Some(Path::new(CLUSTER)) };
-    let before = Box::pin(Side::open(context, args.before.as_deref(), args.at.as_ref())).await?;
+    let cluster = Location::of(CLUSTER);
+    let default_after = if args.to_at.is_some() { args.before.as_ref() } else { Some(&cluster) };
+    let before = Box::pin(Side::open(context, args.before.as_ref(), args.at.as_ref())).await?;
     let after =
-        Box::pin(Side::open(context, args.after.as_deref().or(default_after), args.to_at.as_ref()))
+        Box::pin(Side::open(context, args.after.as_ref().or(default_after), args.to_at.as_ref()))
             .await
             .map_err(|failure| Failure {
                 message: failure.message.replace("--at", "--to-at"),
@@ -133,16 +133,16 @@ impl Side {
     /// Without a place, and for the cluster at an earlier time, the side is in the cluster's archive.
     async fn open(
         context: &Context,
-        place: Option<&Path>,
+        place: Option<&Location>,
         at: Option<&RecoveryTarget>,
     ) -> Result<Self, Failure> {
         let (place, is_archive) = match place {
-            Some(place) if place.as_os_str() != CLUSTER => (context.locate(place), false),
+            Some(place) if place.to_string() != CLUSTER => (context.locate(place), false),
             Some(_) if at.is_none() => {
                 let (directory, path, description) = fetch_database(context, None, None).await?;
                 return Ok(Self::new(description, path, directory));
             }
-            _ => (location(context, None).await?.into(), true),
+            _ => (Location::of(location(context, None).await?), true),
         };
         let source =
             RestoreSource::choose(context, &place, at, is_archive).await?.open(context).await?;

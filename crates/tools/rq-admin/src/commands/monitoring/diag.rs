@@ -1,6 +1,6 @@
 //! `diag bundle`: collects every member's diagnostics into one file that is safe to share.
 
-use std::{io, path::Path, time::Duration};
+use std::{io, time::Duration};
 
 use futures_util::future::join_all;
 use jiff::Timestamp;
@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use tokio::time::timeout;
 
 use crate::{
-    Context,
+    Context, Location,
     backup::output::BackupOutput,
     cluster::{Cluster, ClusterRequests as _, Member, MemberRequests as _},
     counted,
@@ -29,8 +29,8 @@ const SECRETS: [&str; 6] = ["password", "passwd", "secret", "token", "credential
 
 /// `diag bundle`.
 #[crate::boxed(?Send)]
-pub async fn bundle(context: &Context, path: &Path, force: bool) -> Result<(), Failure> {
-    let change = format!("This writes diagnostics from all nodes to {}", path.display());
+pub async fn bundle(context: &Context, path: &Location, force: bool) -> Result<(), Failure> {
+    let change = format!("This writes diagnostics from all nodes to {path}");
     if !context.agree(&change, None, &[])? {
         return Ok(());
     }
@@ -60,7 +60,7 @@ pub async fn bundle(context: &Context, path: &Path, force: bool) -> Result<(), F
         "members": redact(cluster.members.iter().map(|member| member.data(&cluster)).collect()),
         "missing": missing,
     });
-    let name = path.display().to_string();
+    let name = path.to_string();
     let file = serialize(&name, &index, &nodes)
         .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
     target.write(file.clone()).await?;
@@ -78,7 +78,7 @@ pub async fn bundle(context: &Context, path: &Path, force: bool) -> Result<(), F
     }
     let text =
         format!("{name}: diagnostics from {}, with secrets redacted", counted(count, "node"));
-    if path == Path::new("-") {
+    if path.is_stream() {
         context.say(&text);
         return Ok(());
     }

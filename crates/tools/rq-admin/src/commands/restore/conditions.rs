@@ -1,6 +1,6 @@
 //! `restore --if-missing` and `--if-backup-exists`, which let a start-up script run a restore every time.
 
-use std::path::Path;
+use std::{io::ErrorKind, path::Path};
 
 use rq_blob::timeout::bounded;
 use rq_terminal::failure::{Exit, Failure};
@@ -8,11 +8,10 @@ use serde_json::json;
 
 use super::objects::count_objects;
 use crate::{
-    Context,
+    Context, Location,
     backup::catalog::{self, BackupFile, Directory},
     cli::RestoreFrom,
     commands::archive::store::{blocking, open_at},
-    store_timeout,
 };
 
 /// The reason for which `--if-missing` leaves a cluster alone.
@@ -20,7 +19,7 @@ pub(super) const HAS_DATA: &str = "the database has data";
 
 /// Whether a condition says that nothing is to be restored. That is then reported.
 pub(super) async fn is_skipped(context: &Context, from: &RestoreFrom) -> Result<bool, Failure> {
-    let source = from.source.display().to_string();
+    let source = from.source.to_string();
     let reason = match &from.to {
         Some(to) if from.if_missing && to.is_file() && !super::file::is_empty(to) => {
             format!("{} exists", to.display())
@@ -44,13 +43,12 @@ pub(super) fn report_skipped(context: &Context, source: &str, reason: &str) -> R
 
 /// Whether nothing was ever stored there. A missing bucket and unrecognized data are errors, and so are damaged or
 /// unsuitable backups later: starting empty would hide them.
-async fn has_nothing(context: &Context, source: &Path) -> Result<bool, Failure> {
-    let Some(url) = source.to_str() else { return Ok(false) };
-    if url == "-" || (!url.contains("://") && !store_timeout::is_dir(source)) {
-        return Ok(url != "-"
-            && bounded(source, Path::symlink_metadata)
-                .is_err_and(|it| it.kind() == std::io::ErrorKind::NotFound));
+async fn has_nothing(context: &Context, source: &Location) -> Result<bool, Failure> {
+    if !catalog::may_be_archive(source) {
+        let metadata = source.local().map(|path| bounded(path, Path::symlink_metadata));
+        return Ok(matches!(metadata, Some(Err(error)) if error.kind() == ErrorKind::NotFound));
     }
+    let url = &source.to_string();
     if blocking(&open_at(context, url)?, |archive| Ok(archive.catalog()?.highest())).await? > 0 {
         return Ok(false);
     }

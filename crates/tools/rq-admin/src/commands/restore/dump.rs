@@ -46,7 +46,9 @@ pub(super) async fn into_database(
     }
     // The open file stays readable after its directory is removed.
     let file = File::open(&fetched.path).map_err(|error| unreadable(&name, &error))?;
-    let database = BackupInput::examine(&fetched.path, Some(file), || Ok(Identities::default()))?;
+    let database = BackupInput::examine(&fetched.path.as_path().into(), Some(file), || {
+        Ok(Identities::default())
+    })?;
     Ok(BackupInput { name, time, position, ..database })
 }
 

@@ -1,12 +1,12 @@
 //! Fetches a database for the commands that read only a part of it.
 
-use std::path::{Path, PathBuf};
+use std::{ffi::OsString, path::PathBuf};
 
 use rq_terminal::failure::Failure;
 
 use super::source::RestoreSource;
 use crate::{
-    Context,
+    Context, Location,
     backup::{integrity::scratch, leftovers::ScratchDirectory},
     cli::RecoveryTarget,
     commands::{archive::store::location, backup::save_unchecked},
@@ -20,20 +20,20 @@ use crate::{
 #[crate::boxed(?Send)]
 pub async fn fetch_database(
     context: &Context,
-    from: Option<&Path>,
+    from: Option<&Location>,
     at: Option<&RecoveryTarget>,
 ) -> Result<(ScratchDirectory, PathBuf, String), Failure> {
     let from = match (from, at) {
         (Some(from), _) => context.locate(from),
         (None, Some(_)) => location(context, None)
             .await
-            .map_err(|it| Failure { message: format!("{} with --from", it.message), ..it })?
-            .into(),
+            .map(Location::of)
+            .map_err(|it| Failure { message: format!("{} with --from", it.message), ..it })?,
         (None, None) => {
             let scratch = scratch()?;
             let database =
                 save_unchecked(context, &context.client()?, scratch.path().to_owned()).await?;
-            return Ok((scratch, database, "the cluster".to_owned()));
+            return Ok((scratch, OsString::from(database).into(), "the cluster".to_owned()));
         }
     };
     let chosen = RestoreSource::choose(context, &from, at, at.is_some()).await?;

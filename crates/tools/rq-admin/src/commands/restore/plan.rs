@@ -68,7 +68,9 @@ async fn examine_for(
     if examined.kind == Kind::Sqlite {
         warn_about_schema(
             client,
-            BackupInput::examine(&examined.database, None, || context.identities())?,
+            BackupInput::examine(&examined.database.as_path().into(), None, || {
+                context.identities()
+            })?,
         )
         .await?;
     }
@@ -106,8 +108,9 @@ async fn plan_point(
 async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure> {
     let target = Target::find(context).await?;
     let examined = examine_for(context, &target.client, &copy).await?;
-    let comparison =
-        target.compare(context, &copy.path, &examined.database, &examined.coverage).await?;
+    let comparison = target
+        .compare(context, &copy.path.to_string(), &examined.database, &examined.coverage)
+        .await?;
 
     let (what, kind) = match examined.kind {
         Kind::Sqlite => ("SQLite file", "sqlite"),
@@ -127,8 +130,7 @@ async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure>
     };
     append(&mut report, &comparison);
     if comparison.cluster_has_tables {
-        report.text +=
-            &format!("\n{}\n", diff_hint(context, std::slice::from_ref(&copy.path), &[]));
+        report.text += &format!("\n{}\n", diff_hint(context, &[copy.path.to_string()], &[]));
     }
     context.print(&report)
 }

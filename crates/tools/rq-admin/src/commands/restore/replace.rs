@@ -1,7 +1,5 @@
 //! `restore run`, `boot` and `load`: replace the database from a file, or run a SQL script.
 
-use std::path::Path;
-
 use rq_api::{
     error::{Code, Outcome},
     paths,
@@ -33,7 +31,7 @@ use super::{
     up_section::without_down_sections,
 };
 use crate::{
-    Context,
+    Context, Location,
     backup::{
         input::{BackupInput, Coverage},
         inspector::Kind,
@@ -111,13 +109,10 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
 
 /// `load`.
 #[crate::boxed(?Send)]
-pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
+pub async fn load(context: &Context, path: &Location) -> Result<(), Failure> {
     if rows::is_rows(path) {
-        let message = format!(
-            "{} contains rows: choose a table for them {}",
-            path.display(),
-            context.import_syntax()
-        );
+        let message =
+            format!("{path} contains rows: choose a table for them {}", context.import_syntax());
         return Err(Failure::new(Exit::Usage, message));
     }
     let source = BackupInput::open(context, &context.locate(path)).await?;

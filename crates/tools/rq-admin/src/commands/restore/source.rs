@@ -10,7 +10,7 @@ use rq_terminal::{
 
 use super::file;
 use crate::{
-    Context,
+    Context, Location,
     backup::{
         catalog::{self, BackupFile},
         input::BackupInput,
@@ -35,7 +35,7 @@ pub(crate) enum RestoreSource<Backup = ChosenBackup> {
 
 /// A backup that has not been read yet.
 pub(crate) struct ChosenBackup {
-    path: PathBuf,
+    path: Location,
     /// Whether the user has named a directory of backups, rather than this file.
     is_from_directory: bool,
 }
@@ -56,7 +56,7 @@ impl RestoreSource {
     /// used, unless `prefers_archive` is set or the target is a hold.
     pub(crate) async fn choose(
         context: &Context,
-        location: &Path,
+        location: &Location,
         target: Option<&RecoveryTarget>,
         prefers_archive: bool,
     ) -> Result<Self, Failure> {
@@ -76,15 +76,13 @@ impl RestoreSource {
             && !manifest.excluded.is_empty()
         {
             let message = format!(
-                "{} has no full backup. To use the newest partial one, {}, name it: {}",
-                location.display(),
-                manifest.excluded,
-                path.display()
+                "{location} has no full backup. To use the newest partial one, {}, name it: {path}",
+                manifest.excluded
             );
             return Err(Failure::new(Exit::Refused, message));
         }
-        if path != location {
-            context.say(&format!("using {}", path.display()));
+        if path != *location {
+            context.say(&format!("using {path}"));
         }
         Ok(Self::Backup(ChosenBackup { is_from_directory, path }))
     }

@@ -23,7 +23,7 @@ mod walk;
 use std::{
     fs::File,
     io::{Read as _, Seek as _},
-    path::{Path, PathBuf},
+    path::PathBuf,
     pin::pin,
 };
 
@@ -45,7 +45,7 @@ use self::{
     table::Table,
 };
 use super::restore::replication::wait_for_replication;
-use crate::{Context, backup::spool, cli, counted};
+use crate::{Context, Location, backup::spool, cli, counted};
 
 /// How many bytes are read to detect a file's format.
 const HEAD_BYTES: u64 = 64 << 10;
@@ -54,7 +54,7 @@ const HEAD_BYTES: u64 = 64 << 10;
 const EXTENSIONS: [&str; 5] = ["csv", "tsv", "tab", "ndjson", "jsonl"];
 
 /// Whether the file's extension marks it as rows rather than SQL.
-pub(super) fn is_rows(path: &Path) -> bool {
+pub(super) fn is_rows(path: &Location) -> bool {
     let path = without_compression_suffix(path);
     let ending = path.extension().and_then(|ending| ending.to_str()).map(str::to_ascii_lowercase);
     ending.is_some_and(|ending| EXTENSIONS.contains(&ending.as_str()))
@@ -64,7 +64,7 @@ pub(super) fn is_rows(path: &Path) -> bool {
 #[crate::boxed(?Send)]
 pub async fn load(
     context: &Context,
-    path: &Path,
+    path: &Location,
     table: &str,
     rows: &cli::Rows,
 ) -> Result<(), Failure> {
@@ -150,19 +150,19 @@ fn omitted(existing: u64, blank: u64) -> String {
 async fn prepare(
     context: &Context,
     client: &Client,
-    path: &Path,
+    path: &Location,
     table: &str,
     rows: &cli::Rows,
 ) -> Result<(Job, File, Checked), Failure> {
     let mut file = spool::open(&context.locate(path), context.progress()).await?;
-    let name = rows.source_name.clone().unwrap_or_else(|| spool::name(path));
+    let name = rows.source_name.clone().unwrap_or_else(|| path.input_name());
     let table = Table::find(client, table).await?;
     let keys = match rows.existing {
         Some(_) => Some(Keys::find(client, &table).await?),
         None => None,
     };
     let (is_quiet, progress) = (context.global.quiet, context.progress());
-    let (path, rows, pragmas) = (path.to_owned(), rows.clone(), context.pragmas.clone());
+    let (path, rows, pragmas) = (path.clone(), rows.clone(), context.pragmas.clone());
     let checked = spool::in_thread(move |is_wanted| {
         let form = form(&path, &mut file, &rows, &table).map_err(|wrong| failure(&name, &wrong))?;
         let job = Job { name, form, rows, pragmas, is_quiet, progress };
@@ -178,7 +178,7 @@ async fn prepare(
 
 /// Detects the format, separator and encoding of a file.
 fn form(
-    path: &Path,
+    path: &Location,
     file: &mut File,
     rows: &cli::Rows,
     table: &Table,
@@ -202,7 +202,8 @@ fn form(
 }
 
 /// The file name without a compression suffix.
-fn without_compression_suffix(path: &Path) -> PathBuf {
+fn without_compression_suffix(path: &Location) -> PathBuf {
+    let path = PathBuf::from(path.file_name());
     let is_compressed = path.extension().is_some_and(|ending| ending == "gz" || ending == "zst");
-    if is_compressed { path.with_extension("") } else { path.to_owned() }
+    if is_compressed { path.with_extension("") } else { path }
 }

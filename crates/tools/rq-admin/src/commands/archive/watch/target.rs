@@ -111,8 +111,8 @@ fn check_file(args: &ArchiveWatch, path: &Path, scratch: &Path) -> Result<(), Fa
 
 /// For a missing path, the archive decides. If that is empty too, a name with an extension means a file.
 async fn names_directory(path: &Path, archive: &Archive) -> Result<bool, Failure> {
-    if is_directory(path) || path.exists() {
-        return Ok(is_directory(path));
+    if is_directory(&path.into()) || path.exists() {
+        return Ok(is_directory(&path.into()));
     }
     let names = blocking(archive, Archive::databases).await?;
     Ok(names.first().map_or(path.extension().is_none(), |name| !name.is_empty()))

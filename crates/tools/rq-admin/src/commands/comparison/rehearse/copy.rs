@@ -44,7 +44,7 @@ pub(super) async fn start(
     setup: &ClusterSetup,
     database: &Path,
 ) -> Result<TemporaryNode, Failure> {
-    let input = BackupInput::examine(database, None, || context.identities())?;
+    let input = BackupInput::examine(&database.into(), None, || context.identities())?;
     if input.stores_directories {
         return Err(Failure::new(
             Exit::Refused,

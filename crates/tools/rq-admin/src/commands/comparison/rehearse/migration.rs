@@ -83,8 +83,8 @@ impl Migration {
         // Only the original text has the comments that tell how a tool would run it.
         let keeps_comments = !script.reads_files && !script.notices.is_empty();
         let path = if keeps_comments { script.original() } else { script.sql() };
-        let input =
-            BackupInput::examine(&path, None, || context.identities()).map_err(|failure| {
+        let input = BackupInput::examine(&path.as_path().into(), None, || context.identities())
+            .map_err(|failure| {
                 let message = failure.message.replace(&*path.to_string_lossy(), STANDARD_INPUT);
                 Failure { message, ..failure }
             })?;

@@ -61,7 +61,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     let setup = ClusterSetup::query(context, args).await?;
     migration.check_target(&setup)?;
     let (before_directory, before, source) =
-        Box::pin(fetch_database(context, args.from.as_deref(), args.at.as_ref())).await?;
+        Box::pin(fetch_database(context, args.from.as_ref(), args.at.as_ref())).await?;
     context.say_despite_quiet(&format!("rehearsing on a temporary copy of {source}"));
     interruption::set_remainder("the copy was removed");
     let start_copy = || Box::pin(copy::start(context, &rqd, &setup, &before));

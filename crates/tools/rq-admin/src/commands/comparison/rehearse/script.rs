@@ -81,7 +81,8 @@ impl SavedScript {
 
     /// Runs the script as `load` would.
     pub(super) async fn load(&self, context: &Context, client: &Client) -> Result<(), Failure> {
-        let input = BackupInput::examine(&self.path(), None, || context.identities())?;
+        let input =
+            BackupInput::examine(&self.path().as_path().into(), None, || context.identities())?;
         send_script(context, client, BackupInput { name: self.name.clone(), ..input }, None).await
     }
 

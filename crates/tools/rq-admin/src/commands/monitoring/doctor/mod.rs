@@ -34,7 +34,7 @@ pub async fn run(context: &Context, args: &Doctor) -> Result<(), Failure> {
     let backup = if args.skip.contains(&Check::Backups) {
         Ok(None)
     } else {
-        ReferenceBackup::find(context, args.backups.as_deref()).await
+        ReferenceBackup::find(context, args.backups.as_ref()).await
     };
     let (cluster, rq_health::Verdict { mut problems, .. }) = status::collect(&client).await?;
     problems.extend(match backup {

@@ -4,7 +4,7 @@ mod directory;
 mod hold;
 mod saved;
 
-use std::{path::PathBuf, time::Duration};
+use std::time::Duration;
 
 use rq_api::{params::Params, results::Cell};
 use rq_archive::At;
@@ -24,7 +24,7 @@ use self::{
     saved::SavedPlace,
 };
 use crate::{
-    Context,
+    Context, Location,
     backup::catalog,
     cli::ArchiveUrl,
     cluster::{Cluster, MemberStatus, wait_for_long_write},
@@ -426,7 +426,7 @@ async fn keep_tables(
     client: &Client,
     directory: &UndoDirectory,
     tables: &[&str],
-) -> Result<PathBuf, Failure> {
+) -> Result<Location, Failure> {
     let tables = tables.iter().map(|table| (*table).to_owned()).collect();
     tokio::select! {
         biased;

@@ -1,7 +1,5 @@
 //! The restore point or backup from which a restore can be undone.
 
-use std::path::PathBuf;
-
 use rq_archive::Archive;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -9,7 +7,7 @@ use rq_terminal::{
 };
 
 use crate::{
-    Context,
+    Context, Location,
     backup::catalog::{self, BackupFile},
     commands::archive::{compare::HeldPoint, store::blocking},
 };
@@ -32,7 +30,7 @@ pub struct SavedData {
 #[derive(Clone)]
 pub(super) enum SavedPlace {
     Point { archive: Box<Archive>, url: String, txid: u64, hold: HeldPoint },
-    Backup(PathBuf),
+    Backup(Location),
 }
 
 impl SavedData {
@@ -47,7 +45,7 @@ impl SavedData {
             SavedPlace::Point { url, txid, .. } => {
                 vec![url.clone(), "--at".to_owned(), format!("tx{txid}")]
             }
-            SavedPlace::Backup(path) => vec![path.display().to_string()],
+            SavedPlace::Backup(path) => vec![path.to_string()],
         };
         let source: Vec<_> = source.iter().map(String::as_str).collect();
         Self {
@@ -96,7 +94,7 @@ impl SavedData {
             SavedPlace::Point { hold, .. } => {
                 format!("the current data is kept as {}", hold.description)
             }
-            SavedPlace::Backup(path) => format!("the current data is kept in {}", path.display()),
+            SavedPlace::Backup(path) => format!("the current data is kept in {path}"),
         });
         // `--quiet` hides the final report, but the way back must reach a script's log.
         if context.global.quiet {

@@ -15,7 +15,7 @@ use rq_backup::DirectoryEntry;
 use rq_blob::{AtomicFile, Blob, BlobStore, Error, UnknownData, timeout::bounded};
 use rq_terminal::failure::{Exit, Failure};
 
-use crate::{backup::cloud, store_timeout};
+use crate::{Location, backup::cloud, store_timeout};
 
 /// The maximum that is read of a manifest or another small file.
 const SMALL_BYTES_MAX: usize = 1 << 20;
@@ -28,8 +28,13 @@ impl File {
     ///
     /// # Errors
     /// The URL is incomplete.
-    pub(crate) fn of(path: &Path) -> Result<Self, Failure> {
-        Ok(Self(cloud::bucket(path)?.unwrap_or_else(|| Blob::file(path))))
+    pub(crate) fn of(location: &Location) -> Result<Self, Failure> {
+        let blob = cloud::bucket(location)?.or_else(|| location.local().map(Blob::file));
+        blob.map(Self).ok_or_else(not_stored)
+    }
+
+    pub(super) fn location(&self) -> Location {
+        self.local_path().map_or_else(|| Location::Url(self.to_string()), Location::from)
     }
 
     /// The file whose name is this one's plus `suffix`.
@@ -152,8 +157,17 @@ pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Fail
 pub(crate) struct Directory(BlobStore);
 
 /// Whether a path or URL names a directory: it ends with `/`, or is an existing local directory.
-pub(crate) fn is_directory(path: &Path) -> bool {
-    cloud::bare(&path.to_string_lossy()).ends_with('/') || store_timeout::is_dir(path)
+pub(crate) fn is_directory(location: &Location) -> bool {
+    location.bare().ends_with('/') || location.local().is_some_and(store_timeout::is_dir)
+}
+
+/// Whether a location can hold an archive: it is a URL, or an existing local directory.
+pub(crate) fn may_be_archive(location: &Location) -> bool {
+    matches!(location, Location::Url(_)) || location.local().is_some_and(store_timeout::is_dir)
+}
+
+fn not_stored() -> Failure {
+    Failure::new(Exit::NotFound, "-: this command needs a path or a URL, not a stream")
 }
 
 impl Directory {
@@ -161,8 +175,9 @@ impl Directory {
     ///
     /// # Errors
     /// The URL is incomplete.
-    pub(crate) fn of(path: &Path) -> Result<Self, Failure> {
-        Ok(Self(cloud::folder(path)?.unwrap_or_else(|| BlobStore::directory(path))))
+    pub(crate) fn of(location: &Location) -> Result<Self, Failure> {
+        let store = cloud::folder(location)?.or_else(|| location.local().map(BlobStore::directory));
+        store.map(Self).ok_or_else(not_stored)
     }
 
     /// Lists the files in the directory.
