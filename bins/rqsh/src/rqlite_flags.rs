@@ -131,7 +131,7 @@ mod tests {
             (vec!["-H", "::1", "-p", "1"], vec!["http://[::1]:1/"]),
             (vec!["-H=db", "-s", "https", "-P", "pre"], vec!["https://db:4001/pre"]),
             (vec!["-a", "b:2, ,c:3"], vec!["http://127.0.0.1:4001/", "http://b:2/", "http://c:3/"]),
-            (vec!["--host", "a", "-u", "u:p:@"], vec!["http://%75:%70%3A%40@a:4001/"]),
+            (vec!["--host", "a", "-u", "u:p:@"], vec!["http://u:p%3A%40@a:4001/"]),
         ] {
             let all = [vec![NAME], words].concat().into_iter().map(OsString::from);
             let cli = parse(&all.collect::<Vec<_>>()).expect("they are right");
