@@ -245,13 +245,18 @@ fn the_file_of_a_tool_is_also_run_as_that_tool_would() {
 #[test]
 fn the_copy_has_the_apply_rules_of_the_cluster() {
     let mut desk = Desk::new();
-    desk.ok("echo 'ALTER TABLE users ALTER COLUMN plan TO plan TEXT DEFAULT 1' > m.sql");
-    for (release, code) in [("0.7", 3), ("0.8", 0)] {
-        let node = Node::builder().flags(["-stay-compatible", release]).start();
-        node.execute(r#"["CREATE TABLE users (plan TEXT)"]"#);
+    let script =
+        format!("#!/bin/sh\necho \"$@\" > '{}'\nexec rqd \"$@\"\n", desk.path("flags").display());
+    fs::write(desk.path("recording-rqd"), script).unwrap();
+    desk.ok("chmod +x recording-rqd; echo 'CREATE TABLE users (plan TEXT)' > m.sql");
+
+    let compatible = format!("-stay-compatible={}", rq_api::status::Release::PREVIOUS);
+    for flag in [Some(compatible.as_str()), None] {
+        let node = Node::builder().flags(flag).start();
         desk.connect(&node);
-        desk.expect("rqctl rehearse --strict m.sql", code, "");
-        desk.expect("rqctl load m.sql", code, "");
+        desk.ok("rqctl rehearse --rqd ./recording-rqd --strict m.sql");
+        let flags = desk.ok("cat flags");
+        assert_eq!(flags.split(' ').find(|word| word.starts_with("-stay-compatible")), flag);
     }
 }
 

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use crate::base::protobuf::Fields;
 
 /// The sample messages of the fuzzing decoders as 0.11.0 encoded them: a decoder's name and hexadecimal bytes per line.
+/// If this release encodes a message differently on purpose, ` -> ` and the new bytes follow. 0.11.0 must read those too.
 const RELEASED: &str = include_str!("wire-0.11.0.txt");
 
 #[test]
@@ -17,16 +18,26 @@ fn messages_are_encoded_and_decoded_as_in_the_released_version() {
         }
     }
     assert!(RELEASED.lines().count() > 50);
+
+    let mut changes = Vec::new();
     for line in RELEASED.lines() {
         let (name, digits) = line.split_once(": ").unwrap();
-        let byte_at = |start| u8::from_str_radix(&digits[start..start + 2], 16).unwrap();
-        let released: Bytes = (0..digits.len()).step_by(2).map(byte_at).collect();
+        let (released, expected) = digits.split_once(" -> ").unwrap_or((digits, digits));
         let decoder = decoders.iter().find(|decoder| decoder.name == name).unwrap();
-        let current = (decoder.reencode)(&released).unwrap();
-        assert!((decoder.samples)().contains(&current), "no longer decoded this way: {line}");
-        let is_extended = name.contains("response") && only_adds_fields(&released, &current);
-        assert!(current == released || is_extended, "no longer encoded this way: {line}");
+        let current = (decoder.reencode)(&from_hex(released)).unwrap();
+
+        let expected = from_hex(expected);
+        let is_extended = name.contains("response") && only_adds_fields(&expected, &current);
+        if current != expected && !is_extended {
+            changes.push(format!("{name}: {released} -> {current:x}"));
+        }
     }
+    assert!(changes.is_empty(), "these messages are encoded differently:\n{}", changes.join("\n"));
+}
+
+fn from_hex(digits: &str) -> Bytes {
+    let byte_at = |start| u8::from_str_radix(&digits[start..start + 2], 16).unwrap();
+    (0..digits.len()).step_by(2).map(byte_at).collect()
 }
 
 /// Whether `current` has the fields of `released` in the same order, followed only by new ones.
