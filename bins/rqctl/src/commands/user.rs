@@ -54,7 +54,17 @@ pub(super) fn run(context: &Context, User { command, file }: &User) -> Result<()
         let message = format!("{} does not exist: name the users file with --file", file.display());
         return Err(Failure::new(Exit::NotFound, message));
     }
-    let read = || if file.exists() { UsersFile::read(file) } else { Ok(UsersFile::default()) };
+    let repairs_passwords = matches!(
+        command,
+        UserCommand::List | UserCommand::Passwd { .. } | UserCommand::Remove { .. }
+    );
+    let read = || {
+        if file.exists() {
+            UsersFile::read(file, repairs_passwords)
+        } else {
+            Ok(UsersFile::default())
+        }
+    };
     let (old, mut users) = (read()?, read()?);
     let Some(edit) = apply(&mut users, command, file)? else { return context.print(&list(users)) };
     if users == old && edit.password.is_none() {
@@ -84,7 +94,13 @@ pub(super) fn run(context: &Context, User { command, file }: &User) -> Result<()
     let is_generated = edit.password.is_some_and(|source| source.generate);
     let generated =
         password.as_ref().filter(|_| is_generated).map(|(password, _)| password.as_str());
-    report(context, &edit, &written, generated)
+    report(context, &edit, &written, generated)?;
+
+    // A node ignores the change for as long as it refuses the password of another user.
+    UsersFile::read(file, false).map(drop).map_err(|failure| {
+        let message = format!("the change is saved, but nodes still refuse {}", failure.message);
+        Failure::new(failure.exit, message)
+    })
 }
 
 /// Makes the change, except for a new password. Returns `None` for a command that changes nothing.

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use rq_security::Users;
+use rq_security::{Error, Users};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::{Map, Value, json};
 
@@ -26,10 +26,15 @@ pub(crate) struct UsersFile {
 pub(crate) struct UserEntry(Map<String, Value>);
 
 impl UsersFile {
-    /// Reads a file that a node would accept.
-    pub(crate) fn read(path: &Path) -> Result<Self, Failure> {
+    /// Reads a file that a node would accept. A command that `repairs_passwords` may also read one that a node would
+    /// refuse only for its passwords.
+    pub(crate) fn read(path: &Path, repairs_passwords: bool) -> Result<Self, Failure> {
         let text = files::read(path)?;
-        Users::open(path).map_err(|error| Failure::new(Exit::Invalid, error.to_string()))?;
+        match Users::open(path) {
+            Ok(_) => {}
+            Err(Error::UnsafePasswords { .. }) if repairs_passwords => {}
+            Err(error) => return Err(Failure::new(Exit::Invalid, error.to_string())),
+        }
         let entries: Option<Vec<Option<Map<String, Value>>>> = serde_json::from_str(&text)
             .map_err(|error| Failure::new(Exit::Invalid, format!("{}: {error}", path.display())))?;
         Ok(Self { entries: entries.into_iter().flatten().flatten().map(UserEntry).collect() })

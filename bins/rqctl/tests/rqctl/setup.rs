@@ -184,7 +184,7 @@ fn certificates_are_renewed_with_their_names_within_the_validity_of_the_ca() {
 #[test]
 fn user_edits_only_what_it_is_told_to() {
     let home = home();
-    let text = r#"[null, {"Username": "app", "PASSWORD": "old", "perms": ["query"], "team": "shop"},
+    let text = r#"[null, {"Username": "app", "PASSWORD": "old", "perms": ["query"], "_team": "shop"},
                    {"username": "root", "password": "x", "perms": ["all"]}]"#;
     fs::write(home.path().join("real.json"), format!("\u{feff}{text}")).unwrap();
     fs::set_permissions(home.path().join("real.json"), fs::Permissions::from_mode(0o640)).unwrap();

@@ -2,8 +2,6 @@
 
 use std::{fmt, fs, io, path::PathBuf};
 
-use rq_text::json::UnknownKey;
-
 /// Where a JSON configuration comes from. `Display` and `Debug` never show inline text, which may hold secrets.
 #[derive(Clone)]
 pub enum JsonSource {
@@ -20,14 +18,6 @@ impl JsonSource {
             return Some(Self::Inline(value.to_owned()));
         }
         (!value.is_empty()).then(|| Self::File(value.into()))
-    }
-
-    /// Fails if inline settings have an unknown key. A file may have them, as in rqlite.
-    pub(crate) fn reject_unknown(&self, flag: &str, keys: &[UnknownKey]) -> Result<(), String> {
-        match (self, keys.first()) {
-            (Self::Inline(_), Some(key)) => Err(format!("{flag}: {}", key.rejection())),
-            _ => Ok(()),
-        }
     }
 
     /// Returns the JSON text, not yet decoded.

@@ -33,12 +33,7 @@ pub(super) fn read_with(
     let failed = |error: &dyn Error| format!("failed to start auto-backups: {source}: {error}");
     let text = source.read().map_err(|error| failed(&error))?;
     let text = rq_text::decode(&text).map_err(|error| failed(&error))?;
-    source.reject_unknown("auto-backup", &BackupConfig::unknown_top_level_keys(text))?;
     let mut read = parse(text, |name| env::var(name).ok()).map_err(|error| failed(&error))?;
-    source.reject_unknown("auto-backup", &read.unknown_keys)?;
-    for key in &read.unknown_keys {
-        tracing::warn!(component = "uploader", "{source}: {key}");
-    }
     if let Some(warning) = &read.retention_warning {
         tracing::warn!(component = "uploader", "{source}: {warning}");
     }

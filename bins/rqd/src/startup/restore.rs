@@ -56,10 +56,6 @@ pub(super) fn read(config: &Config) -> Result<Option<RestoreConfig>, String> {
     let text = rq_text::decode(&text).map_err(|error| failed(&error))?;
     let read = RestoreConfig::read(text, |name| env::var(name).ok());
     let mut read = read.map_err(|error| failed(&error))?;
-    source.reject_unknown("auto-restore", &read.unknown_keys)?;
-    for key in &read.unknown_keys {
-        tracing::warn!(component = "downloader", "{source}: {key}");
-    }
     if let Some(warning) = &read.timeout_warning {
         tracing::warn!(component = "downloader", "{source}: {warning}");
     }

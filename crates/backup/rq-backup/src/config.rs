@@ -1,7 +1,7 @@
 //! Reads the JSON files that configure backups and the restore of a new cluster.
 //!
 //! References to environment variables are replaced before the text is parsed, so put a secret that contains a `$` into
-//! a variable. [`rq_text::json`] has the rules for keys; unknown ones are ignored and reported.
+//! a variable. [`rq_text::json`] has the rules for keys.
 //!
 //! | key | for | meaning |
 //! |---|---|---|
@@ -37,7 +37,7 @@ use rq_blob::{
 };
 use rq_text::{
     duration::{GoDuration, ambiguous_minutes_warning},
-    json::{Document, Parsed, UnknownKey},
+    json::{Document, UnknownKey},
 };
 use serde::{
     Deserialize,
@@ -96,8 +96,6 @@ pub struct BackupConfig {
     pub recipients: Recipients,
     /// A warning if the retention may be shorter than the user intends.
     pub retention_warning: Option<String>,
-    /// Keys of the file that were ignored.
-    pub unknown_keys: Vec<UnknownKey>,
 }
 
 /// The configuration of the backup that a new cluster starts with (`-auto-restore`).
@@ -115,8 +113,6 @@ pub struct RestoreConfig {
     pub continue_on_failure: bool,
     /// A warning if the timeout lacks its unit.
     pub timeout_warning: Option<String>,
-    /// Keys of the file that were ignored.
-    pub unknown_keys: Vec<UnknownKey>,
 }
 
 /// The JSON keys of the `-auto-backup` configuration file.
@@ -171,6 +167,14 @@ struct RestoreKeys {
     continue_on_failure: bool,
     /// Read by [`read_sub`] once the type is known.
     sub: IgnoredAny,
+}
+
+/// The `type` key alone.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct TypeKey {
+    #[serde(rename = "type")]
+    kind: String,
 }
 
 /// The `sub` key alone.
@@ -277,20 +281,13 @@ impl BackupConfig {
         Self::parse(text, variable, Destination::directory)
     }
 
-    /// The unknown top-level keys of a text. A misspelled key may be the reason why the text is invalid.
-    pub fn unknown_top_level_keys(text: &str) -> Vec<UnknownKey> {
-        let parsed = Document::parse(text).and_then(|document| document.read::<BackupKeys>());
-        parsed.map(|parsed| parsed.allowing(UNUSED_KEYS).unknown_keys).unwrap_or_default()
-    }
-
     fn parse(
         text: &str,
         variable: impl Fn(&str) -> Option<String>,
         directory: fn(&str, String) -> Result<Destination, ConfigError>,
     ) -> Result<Self, ConfigError> {
         let document = Document::parse_expanded(text, variable)?;
-        let Parsed { value: keys, mut unknown_keys } =
-            document.read::<BackupKeys>()?.allowing(UNUSED_KEYS);
+        let keys: BackupKeys = read_keys(&document)?;
         check_version(keys.version)?;
         check_units(&document)?;
         let BackupKeys { keep: last, keep_daily: daily, keep_weekly: weekly, .. } = keys;
@@ -314,10 +311,10 @@ impl BackupConfig {
         let interval = keys.interval.positive().ok_or(ConfigError::Interval("interval"))?;
         let store = match keys.kind.as_str() {
             "file" => {
-                let DirectoryKeys { dir, name } = read_sub(&document, &mut unknown_keys)?;
+                let DirectoryKeys { dir, name } = read_sub(&document)?;
                 directory(&dir, name)?
             }
-            kind => object_store(kind, &document, &mut unknown_keys, BACKUP_RETRY_TIMEOUT)?,
+            kind => object_store(kind, &document, BACKUP_RETRY_TIMEOUT)?,
         };
         let BackupKeys { vacuum, timestamp, verify, .. } = keys;
         if verify && let Some(class) = store.cold_storage_class() {
@@ -338,7 +335,6 @@ impl BackupConfig {
             store,
             recipients,
             retention_warning: retention_warning(&document),
-            unknown_keys,
         })
     }
 
@@ -380,39 +376,25 @@ impl RestoreConfig {
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, ConfigError> {
         let document = Document::parse_expanded(text, variable)?;
-        let Parsed { value: keys, mut unknown_keys } =
-            document.read::<RestoreKeys>()?.allowing(UNUSED_KEYS);
+        let keys: RestoreKeys = read_keys(&document)?;
         check_version(keys.version)?;
         let timeout =
             keys.timeout.map(|time| time.positive().ok_or(ConfigError::Interval("timeout")));
         let timeout = timeout.transpose()?;
         let store = match keys.kind.as_str() {
             "file" => {
-                let DirectoryKeys { dir, name } = read_sub(&document, &mut unknown_keys)?;
+                let DirectoryKeys { dir, name } = read_sub(&document)?;
                 Destination::directory(&dir, name)?
             }
             // A third, so that the store's own error arrives before the overall timeout.
-            kind => object_store(
-                kind,
-                &document,
-                &mut unknown_keys,
-                timeout.unwrap_or(STALL_TIMEOUT) / 3,
-            )?,
+            kind => object_store(kind, &document, timeout.unwrap_or(STALL_TIMEOUT) / 3)?,
         };
         let RestoreKeys { timestamp, continue_on_failure, .. } = keys;
         let identities = Identities::default();
         // Only a warning, because a node with data never uses the timeout, and must still start.
         let values = document.read::<DurationValues>()?.value;
         let timeout_warning = missing_unit("timeout", &values.timeout, "s");
-        Ok(Self {
-            timeout,
-            timestamp,
-            store,
-            identities,
-            continue_on_failure,
-            timeout_warning,
-            unknown_keys,
-        })
+        Ok(Self { timeout, timestamp, store, identities, continue_on_failure, timeout_warning })
     }
 }
 
@@ -423,13 +405,12 @@ fn check_version(version: i64) -> Result<(), ConfigError> {
 fn object_store(
     kind: &str,
     document: &Document,
-    unknown_keys: &mut Vec<UnknownKey>,
     retry_timeout: Duration,
 ) -> Result<Destination, ConfigError> {
     let none = StoreSettings::default();
     let (provider, name, bucket, settings) = match kind {
         "s3" => {
-            let keys: S3Keys = read_sub(document, unknown_keys)?;
+            let keys: S3Keys = read_sub(document)?;
             let settings = StoreSettings {
                 // As in rqlite, an endpoint in the file is addressed by host unless the file says otherwise.
                 force_path_style: keys
@@ -449,18 +430,17 @@ fn object_store(
             (Provider::S3, required("path", keys.path)?, required("bucket", keys.bucket)?, settings)
         }
         "gcs" => {
-            let GcsKeys { bucket, name, credentials_path, ca_file, endpoint } =
-                read_sub(document, unknown_keys)?;
+            let GcsKeys { bucket, name, credentials_path, ca_file, endpoint } = read_sub(document)?;
             let settings = StoreSettings { endpoint, ca_file, credentials_path, ..none };
             (Provider::Gcs, required("name", name)?, required("bucket", bucket)?, settings)
         }
         "azure" => {
             let AzureKeys { account, access_key, container, ca_file, name, endpoint } =
-                read_sub(document, unknown_keys)?;
+                read_sub(document)?;
             let settings = StoreSettings { endpoint, ca_file, account, access_key, ..none };
             (Provider::Azure, required("name", name)?, required("container", container)?, settings)
         }
-        "sftp" | "webdav" => return file_server(kind, read_sub(document, unknown_keys)?),
+        "sftp" | "webdav" => return file_server(kind, read_sub(document)?),
         _ => return Err(ConfigError::Type),
     };
     Destination::bucket(BlobStore::bucket(provider, &bucket, &settings, retry_timeout)?, &name)
@@ -490,12 +470,28 @@ fn required(key: &'static str, value: String) -> Result<String, ConfigError> {
     if matches!(&*value, "" | "/") { Err(ConfigError::Missing(key)) } else { Ok(value) }
 }
 
-/// Reads `sub`, and appends the unknown keys inside it to `unknown_keys`.
-fn read_sub<Sub: DeserializeOwned>(
-    document: &Document,
-    unknown_keys: &mut Vec<UnknownKey>,
-) -> Result<Sub, ConfigError> {
-    let parsed = document.read::<SubKey<Sub>>()?.allowing(UNUSED_KEYS);
-    unknown_keys.extend(parsed.unknown_keys.into_iter().filter(UnknownKey::is_nested));
-    Ok(parsed.value.sub)
+/// Reads the top-level keys. Refuses all unknown keys, also those in `sub`, before any other check, because a misspelled
+/// key may be the reason why another is missing.
+fn read_keys<Keys: DeserializeOwned>(document: &Document) -> Result<Keys, ConfigError> {
+    let mut parsed = document.read::<Keys>()?;
+    let unknown_in_sub = match document.read::<TypeKey>()?.value.kind.as_str() {
+        "s3" => unknown_sub_keys::<S3Keys>(document),
+        "gcs" => unknown_sub_keys::<GcsKeys>(document),
+        "azure" => unknown_sub_keys::<AzureKeys>(document),
+        "sftp" | "webdav" => unknown_sub_keys::<FileServerKeys>(document),
+        "file" => unknown_sub_keys::<DirectoryKeys>(document),
+        _ => Vec::new(),
+    };
+    parsed.unknown_keys.extend(unknown_in_sub);
+    Ok(parsed.allowing(UNUSED_KEYS).strict()?)
+}
+
+/// The unknown keys in `sub`. [`read_sub`] reports its other errors.
+fn unknown_sub_keys<Sub: DeserializeOwned>(document: &Document) -> Vec<UnknownKey> {
+    let Ok(parsed) = document.read::<SubKey<Sub>>() else { return Vec::new() };
+    parsed.unknown_keys.into_iter().filter(UnknownKey::is_nested).collect()
+}
+
+fn read_sub<Sub: DeserializeOwned>(document: &Document) -> Result<Sub, ConfigError> {
+    Ok(document.read::<SubKey<Sub>>()?.value.sub)
 }

@@ -31,6 +31,14 @@ pub enum Error {
         /// What is wrong with it, and where.
         reason: String,
     },
+    /// The credentials file is valid, except for passwords that are missing or probably not the intended ones.
+    #[error("{}: {reason}", path.display())]
+    UnsafePasswords {
+        /// The credentials file.
+        path: PathBuf,
+        /// The users, and what is wrong with each.
+        reason: String,
+    },
     /// A password has the prefix of a hash but is not a valid hash.
     #[error("{}: password hash of user {username:?}: {reason}", path.display())]
     BadPasswordHash {

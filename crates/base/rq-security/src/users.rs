@@ -2,8 +2,7 @@
 //!
 //! The file is a JSON array of objects with `username`, `password` and `perms`, read by [`rq_text::json`]. A missing key
 //! is empty; nothing is inherited from the previous entry. If two entries have the same name, the last one wins.
-//! Unknown keys are ignored with a warning, except in an entry without `password`: there the key may be a misspelling,
-//! which would leave the account without a password, so the file is rejected.
+//! A file is refused if it has an unknown key, or a password that is probably not the intended one.
 //!
 //! Permission checks reload a changed file, at most once a second. An invalid file leaves the old users in place and is
 //! reported once.
@@ -35,6 +34,10 @@ const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// The user whose permissions every caller has, with or without credentials.
 const EVERYBODY: &str = "*";
+
+/// The prefixes of password hashes other than Argon2id.
+const UNSUPPORTED_HASHES: [&str; 10] =
+    ["$2a$", "$2b$", "$2y$", "$argon2i$", "$argon2d$", "$scrypt$", "$apr1$", "$5$", "$6$", "$y$"];
 
 /// The result of a permission check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +73,7 @@ struct UserTable {
     /// it, so that they take as long.
     decoy: Option<Secret>,
     users: HashMap<String, User>,
-    /// The users whose password is empty or missing.
+    /// The users whose password is empty.
     without_password: Vec<String>,
     /// See [`Users::digest`].
     digest: String,
@@ -99,7 +102,7 @@ impl Users {
         Self { source: None }
     }
 
-    /// Loads a credentials file. Fails if it cannot be read, is malformed, or holds an invalid hash.
+    /// Loads a credentials file. Fails if it cannot be read, is malformed, or holds an invalid hash or an unsafe password.
     pub fn open(path: impl Into<PathBuf>) -> Result<Self, Error> {
         Self::open_watched(path.into(), CHECK_INTERVAL)
     }
@@ -112,7 +115,7 @@ impl Users {
         Ok(Self { source: Some(UsersFile { path, watch, verifier, table }) })
     }
 
-    /// The users whose password is empty or missing, except `*`.
+    /// The users whose password is empty, except `*`.
     pub fn without_password(&self) -> Vec<String> {
         let Some(source) = &self.source else { return Vec::new() };
         source.table.read().unwrap_or_else(PoisonError::into_inner).without_password.clone()
@@ -254,7 +257,18 @@ impl UsersFile {
 
 fn load(path: &Path, verifier: &Verifier) -> Result<UserTable, Error> {
     let invalid = |reason: String| Error::BadUsers { path: path.to_owned(), reason };
-    let Parsed { value: entries, unknown_keys } = read_entries(path)?;
+    let parsed = read_entries(path)?;
+
+    // Unknown keys and unsafe passwords are reported together.
+    let mut refusals: Vec<_> = parsed.value.iter().filter_map(UserEntry::refusal).collect();
+    let entries = match parsed.strict() {
+        Ok(entries) => entries,
+        Err(error) => {
+            refusals.insert(0, error.to_string());
+            return Err(invalid(refusals.join("; ")));
+        }
+    };
+
     let mut table = UserTable::default();
     for (index, entry) in entries.iter().enumerate() {
         let UserEntry { username, .. } = entry;
@@ -274,9 +288,10 @@ fn load(path: &Path, verifier: &Verifier) -> Result<UserTable, Error> {
         }
         table.users.insert(username.clone(), User { secret, permissions });
     }
-    for key in unknown_keys {
-        tracing::warn!(component = "auth", "{}: {key}", path.display());
+    if !refusals.is_empty() {
+        return Err(Error::UnsafePasswords { path: path.to_owned(), reason: refusals.join("; ") });
     }
+
     let costliest = table.users.values().map(|user| &user.secret).max_by_key(|one| one.cost());
     table.decoy = costliest.and_then(Secret::decoy);
     table.digest = digest_of(&table.users);
@@ -312,26 +327,14 @@ fn digest_of(users: &HashMap<String, User>) -> String {
     format!("{:016x}", sum.as_ref()[..8].iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)))
 }
 
-/// Reads the entries of a credentials file, and rejects one whose `password` key may be misspelt.
+/// Reads the entries of a credentials file.
 fn read_entries(path: &Path) -> Result<Parsed<Vec<UserEntry>>, Error> {
     let invalid = |reason: String| Error::BadUsers { path: path.to_owned(), reason };
     let invalid_json = |error: JsonError| invalid(error.to_string());
     let bytes = read(path)?;
     let text = rq_text::decode(&bytes).map_err(|error| invalid(error.to_string()))?;
     let document = Document::parse(text).map_err(invalid_json)?;
-    let parsed: Parsed<Vec<UserEntry>> = document.read().map_err(invalid_json)?;
-    for key in &parsed.unknown_keys {
-        let UserEntry { username, password, .. } = &parsed.value[key.element];
-        if password.is_none() && !username.is_empty() && username != EVERYBODY {
-            return Err(invalid(format!(
-                "user {username:?} has no \"password\" but the unknown key {:?}; the accepted keys \
-                 are username, password, perms. For an account without a password, write \
-                 \"password\": \"\"",
-                key.name
-            )));
-        }
-    }
-    Ok(parsed)
+    document.read().map_err(invalid_json)
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, Error> {
@@ -371,7 +374,33 @@ impl UserEntry {
         Ok(permissions)
     }
 
-    /// Warns about passwords that are valid but probably unintended.
+    /// Says why the entry would admit others than its author intends. Never quotes the password.
+    fn refusal(&self) -> Option<String> {
+        let username = &self.username;
+        if username.is_empty() || username == EVERYBODY {
+            return None;
+        }
+
+        let Some(password) = &self.password else {
+            return Some(format!(
+                "user {username:?} has no \"password\", so anyone could log in as that user: set one \
+                 with rqctl user passwd, or write \"password\": \"\" if that is intended"
+            ));
+        };
+        let resemblance = if is_placeholder(password) {
+            "a variable, which is not replaced in this file"
+        } else if UNSUPPORTED_HASHES.iter().any(|prefix| password.starts_with(prefix)) {
+            "a type of hash that is not supported"
+        } else {
+            return None;
+        };
+        Some(format!(
+            "the password of user {username:?} looks like {resemblance}, so that text itself would \
+             be the password: set the password with rqctl user passwd"
+        ))
+    }
+
+    /// Warns about entries that are valid but probably unintended.
     fn warn(&self, path: &Path) {
         let (file, username) = (path.display(), &self.username);
         if username.is_empty() {
@@ -379,20 +408,25 @@ impl UserEntry {
                 component = "auth",
                 "{file}: an entry has no \"username\", so nobody can log in with it"
             );
-        } else if self.password().is_empty() && username != EVERYBODY {
+        } else if self.password.as_deref() == Some("") && username != EVERYBODY {
             tracing::warn!(component = "auth", "{file}: user {username:?} has an empty password");
         }
-        if ["$2a$", "$2b$", "$2y$", "$argon2i$", "$argon2d$", "$scrypt$"]
-            .iter()
-            .any(|prefix| self.password().starts_with(prefix))
-        {
-            tracing::warn!(
-                component = "auth",
-                "{file}: the password of user {username:?} looks like an unsupported type of \
-                 hash; it is treated as a plaintext password"
-            );
-        }
     }
+}
+
+/// Whether a password contains `${NAME}`, or consists of `$NAME` in capitals, `$(…)` or `{{…}}`.
+fn is_placeholder(password: &str) -> bool {
+    let starts_name = |first: char| first.is_ascii_alphabetic() || first == '_';
+    let has_braced_variable = password
+        .split("${")
+        .skip(1)
+        .any(|rest| rest.starts_with(starts_name) && rest.contains('}'));
+    let is_bare_variable = password.strip_prefix('$').is_some_and(|name| {
+        name.starts_with(starts_name)
+            && name.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
+    });
+    let is_enclosed = |start, end| password.starts_with(start) && password.ends_with(end);
+    has_braced_variable || is_bare_variable || is_enclosed("$(", ")") || is_enclosed("{{", "}}")
 }
 
 #[cfg(test)]

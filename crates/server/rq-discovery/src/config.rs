@@ -1,6 +1,6 @@
 //! Reads the discovery configuration: JSON, inline or in a file, with environment variables expanded.
 //!
-//! It is read by [`rq_text::json`]. Unknown keys are ignored with a warning. In `dns` mode, the environment variable
+//! It is read by [`rq_text::json`]. In `dns` mode, the environment variable
 //! `RQLITE_DISCO_DNS_HOSTS` replaces the lookup with a fixed list of addresses.
 //!
 //! | mode | keys |
@@ -119,51 +119,40 @@ impl DiscoverySource {
         port: u16,
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, ConfigError> {
-        let from_text = |text: &str, origin: &str| {
+        let from_text = |text: &str| {
             let document = Document::parse_expanded(text, &variable)?;
             let store = match mode {
                 Mode::Dns => {
                     let fixed = variable("RQLITE_DISCO_DNS_HOSTS");
-                    let names =
-                        DnsDiscovery::hosts(keys(&document, origin, &[])?, port, fixed.as_deref());
+                    let names = DnsDiscovery::hosts(keys(&document, &[])?, port, fixed.as_deref());
                     return names.map(Self::Dns);
                 }
                 Mode::DnsSrv => {
-                    return Ok(Self::Dns(DnsDiscovery::services(keys(&document, origin, &[])?)));
+                    return Ok(Self::Dns(DnsDiscovery::services(keys(&document, &[])?)));
                 }
-                Mode::ConsulKv => Store::consul(keys(&document, origin, &[])?, key, &variable)?,
-                Mode::EtcdKv => Store::etcd(keys(&document, origin, ETCD_UNUSED_KEYS)?, key)?,
+                Mode::ConsulKv => Store::consul(keys(&document, &[])?, key, &variable)?,
+                Mode::EtcdKv => Store::etcd(keys(&document, ETCD_UNUSED_KEYS)?, key)?,
             };
             Ok(Self::Key(LeaderKey::new(store, Timing::default())))
         };
         match fs::read(config) {
             Ok(bytes) => {
                 let text = rq_text::decode(&bytes).map_err(ConfigError::from);
-                text.and_then(|text| from_text(text, config)).map_err(|error| match error {
+                text.and_then(|text| from_text(text)).map_err(|error| match error {
                     ConfigError::FixedHost(_) => error,
                     _ => ConfigError::InFile { path: config.to_owned(), error: Box::new(error) },
                 })
             }
-            Err(_) if config.is_empty() => from_text("{}", "-disco-config"),
-            Err(_) if expand(config, &variable).trim_start().starts_with('{') => {
-                from_text(config, "-disco-config")
-            }
+            Err(_) if config.is_empty() => from_text("{}"),
+            Err(_) if expand(config, &variable).trim_start().starts_with('{') => from_text(config),
             Err(error) => Err(ConfigError::File(error)),
         }
     }
 }
 
-/// Reads the keys of one mode. Warns about other keys, except those in `unused`; `origin` names the file or flag.
-fn keys<T: DeserializeOwned>(
-    document: &Document,
-    origin: &str,
-    unused: &[&str],
-) -> Result<T, ConfigError> {
-    let parsed = document.read()?.allowing(unused);
-    for key in parsed.unknown_keys {
-        tracing::warn!(component = "disco", "{origin}: {key}");
-    }
-    Ok(parsed.value)
+/// Reads the keys of one mode. Refuses other keys, except those in `unused`.
+fn keys<T: DeserializeOwned>(document: &Document, unused: &[&str]) -> Result<T, ConfigError> {
+    Ok(document.read()?.allowing(unused).strict()?)
 }
 
 #[cfg(test)]
@@ -183,7 +172,7 @@ mod tests {
     #[test]
     fn a_configuration_is_a_file_or_inline_json_with_variables() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        fs::write(file.path(), "\u{feff}{\"name\": \"${NAME}\", \"unknown\": 1}").unwrap();
+        fs::write(file.path(), "\u{feff}{\"name\": \"${NAME}\", \"comment\": 1}").unwrap();
         for (config, name, port) in [
             ("", "rqlite", 4002),
             ("{}", "rqlite", 4002),
@@ -226,6 +215,23 @@ mod tests {
     }
 
     #[test]
+    fn all_keys_of_rqlite_are_accepted() {
+        let consul = r#"{"address": "a:1", "scheme": "http", "datacenter": "d", "token": "t",
+            "basic_auth": {"username": "u", "password": "p"}, "token_file": "", "namespace": "n",
+            "partition": "p", "tls_config": {"address": "", "ca_file": "", "ca_path": "",
+            "ca_pem": "", "cert_file": "", "cert_pem": "", "key_file": "", "key_pem": "",
+            "insecure_skip_verify": true}}"#;
+        let etcd = r#"{"endpoints": ["a:1"], "auto-sync-interval": 1, "dial-timeout": 1,
+            "dial-keep-alive-time": 1, "dial-keep-alive-timeout": 1, "MaxCallSendMsgSize": 1,
+            "MaxCallRecvMsgSize": 1, "TLS": {"InsecureSkipVerify": true, "MinVersion": 771},
+            "username": "u", "password": "p", "reject-old-cluster": true, "DialOptions": [],
+            "Logger": {}, "LogConfig": {}, "permit-without-stream": true, "max-unary-retries": 1,
+            "backoff-wait-between": 1, "backoff-jitter-fraction": 0.1}"#;
+        read(Mode::ConsulKv, consul).unwrap();
+        read(Mode::EtcdKv, etcd).unwrap();
+    }
+
+    #[test]
     fn errors_in_a_file_name_the_file() {
         let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(file.path(), r#"{"Address": "http://a:1"}"#).unwrap();
@@ -237,6 +243,10 @@ mod tests {
     #[test]
     fn errors_name_the_problem_but_not_the_value() {
         for (mode, config, problem) in [
+            (Mode::Dns, r#"{"nmae":"secret"}"#, "unknown key \"nmae\""),
+            (Mode::DnsSrv, r#"{"services":"secret"}"#, "unknown key \"services\""),
+            (Mode::ConsulKv, r#"{"tls_config":{"ca":"secret"}}"#, "key \"tls_config.ca\""),
+            (Mode::EtcdKv, r#"{"endpoint":"secret"}"#, "unknown key \"endpoint\""),
             (Mode::Dns, "/nope.json", "neither JSON nor a file"),
             (Mode::Dns, "{\n\"port\": \"secret\"}", "\"port\" must be an integer from 0 to 65535"),
             (Mode::DnsSrv, "{secret", "invalid JSON: key must be a string at line 1 column 2"),

@@ -139,6 +139,17 @@ impl LeaderKey {
         Self { store, timing, contact, state: Mutex::default() }
     }
 
+    /// Reads the files that only a request would read.
+    ///
+    /// # Errors
+    /// A message that names the unreadable file.
+    pub fn check_files(&self) -> Result<(), String> {
+        match &self.store {
+            Store::Consul(consul) => consul.token().map(drop).map_err(|error| error.to_string()),
+            Store::Etcd(_) => Ok(()),
+        }
+    }
+
     /// Overrides the intervals. For tests.
     #[must_use]
     pub fn with_timing(self, timing: Timing) -> Self {

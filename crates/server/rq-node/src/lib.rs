@@ -104,7 +104,7 @@ pub use control::cluster::conditional::{MemberChange, VersionedMembers};
 pub use control::cluster::formation::{Directory, Formation, Lookup};
 pub use control::cluster::inspection::{DirectoryContents, NextEntry};
 pub use control::cluster::latency::LatencyWarning;
-pub use control::cluster::recovery::{RecoveryBase, recovery_bases};
+pub use control::cluster::recovery::{RecoveryBase, check_peers_file, recovery_bases};
 pub use replication::raft::latency::Latency;
 pub use replication::rpc::forward::Route;
 pub use replication::rpc::relay::{RelayStep, RelayedChunk, RelayedRequest};

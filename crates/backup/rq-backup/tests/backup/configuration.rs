@@ -91,18 +91,22 @@ fn nulls_key_case_and_duplicates_follow_the_rules_of_rqlite() {
         "sub": {"endpoint": null, "access_key_id": "a", "secret_access_key": "b", "Bucket": "b", "path": "db.gz"}}"#;
     let backup = BackupConfig::read(text, variable).unwrap();
     assert_eq!(backup.destination(), "s3://b/db.gz");
-    assert_eq!(backup.unknown_keys, []);
-    assert_eq!(RestoreConfig::read(text, variable).unwrap().unknown_keys, []);
+    RestoreConfig::read(text, variable).unwrap();
 }
 
 #[test]
-fn misspelt_keys_are_reported() {
-    let text = r#"{"type": "file", "vaccum": true, "interval": 1, "sub": {"dir": "/a", "name": "b", "keep": 1}}"#;
-    let unknown_keys = RestoreConfig::read(text, variable).unwrap().unknown_keys;
-    assert_eq!(
-        unknown_keys.iter().map(|key| key.path()).collect::<Vec<_>>(),
-        ["vaccum", "sub.keep"]
-    );
+fn all_misspelled_keys_are_refused() {
+    for kind in ["s3", "gcs", "azure", "sftp", "webdav", "file"] {
+        let text = format!(
+            r#"{{"type": "{kind}", "vaccum": true, "_why": 1, "interval": "1h", "sub": {{"keep": 1}}}}"#
+        );
+        let backup = BackupConfig::check(&text, variable).unwrap_err().to_string();
+        let restore = RestoreConfig::read(&text, variable).unwrap_err().to_string();
+        for error in [backup, restore] {
+            assert_eq!(error.matches("unknown key").count(), 2, "{error}");
+            assert!(error.contains(r#""vaccum""#) && error.contains(r#""sub.keep""#), "{error}");
+        }
+    }
 }
 
 #[test]

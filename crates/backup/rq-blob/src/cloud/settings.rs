@@ -221,6 +221,7 @@ impl StoreSettings {
             || invalid("url must begin with s3://, gs://, az://, sftp:// or webdavs://");
         let (provider, _) = Provider::of_url(&url).ok_or_else(not_cloud)?;
         let mut secrets = Self::default();
+        object.retain(|name, _| !rq_text::json::is_comment_key(name));
         for (name, value) in object {
             let value = match value {
                 Value::String(text) => text,

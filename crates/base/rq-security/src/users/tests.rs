@@ -100,9 +100,9 @@ fn missing_keys_are_empty_and_never_inherited() {
     let fixture = open(
         r#"[{"username": "a", "password": "p", "perms": ["all"]},
             {"username": "b", "password": "q"},
-            {"username": "c", "perms": ["query"]},
+            {"username": "c", "password": "", "perms": ["query"]},
             {"password": "p", "perms": ["all"]},
-            {"username": "d", "password": null, "perms": null}]"#,
+            {"username": "d", "password": "", "perms": null}]"#,
     )
     .unwrap();
     assert!(fixture.allows("a:p", Permission::Query));
@@ -129,7 +129,7 @@ fn the_last_entry_for_a_user_wins() {
 }
 
 #[test]
-fn unknown_keys_have_no_effect() {
+fn comments_have_no_effect() {
     let fixture =
         open(r#"[{"USERNAME": "a", "Password": "p", "perms": ["query"], "note": 1}]"#).unwrap();
     assert!(fixture.allows("a:p", Permission::Query));
@@ -143,9 +143,8 @@ fn a_misspelt_password_key_does_not_create_an_account_without_a_password() {
             r#"[null, {{"username": "ops", "password": "p", "note": 1}}, {{"username": "app", {entry}}}]"#
         );
         let error = open(json).err().expect("the file is rejected").to_string();
-        assert!(
-            error.contains(r#"users.json: user "app" has no "password" but the unknown key "pas"#)
-        );
+        assert!(error.contains(r#"users.json: unknown key "[2].pas"#), "{error}");
+        assert!(error.contains(r#"user "app" has no "password""#), "{error}");
         assert!(!error.contains("pearl"), "{error}");
     }
     let deliberate = open(
@@ -158,7 +157,8 @@ fn a_misspelt_password_key_does_not_create_an_account_without_a_password() {
 #[test]
 fn an_unknown_permission_is_rejected_by_name() {
     for name in ["superuser", "ALL", "quer"] {
-        let json = format!(r#"[{{"username": "a", "perms": ["query", "{name}"]}}]"#);
+        let json =
+            format!(r#"[{{"username": "a", "password": "p", "perms": ["query", "{name}"]}}]"#);
         let error = open(&json).err().unwrap().to_string();
         assert!(
             error.contains(&format!("user number 1: perms: there is no permission {name:?}")),
@@ -300,13 +300,36 @@ fn an_invalid_or_missing_new_file_keeps_the_old_users() {
 }
 
 #[test]
+fn a_placeholder_or_a_foreign_hash_does_not_become_the_password() {
+    let open_with = |password: &str| {
+        open(format!(r#"[{{"username": "a", "password": "{password}", "perms": ["query"]}}]"#))
+    };
+    for password in [
+        "${PW}",
+        "${pw:-x}",
+        "app-${PW}!",
+        "${file:/run/pw}",
+        "$APP_PW2",
+        "$(cat pw)",
+        "{{ pw }}",
+        "$2b$12$abcdefghijklmnopqrstuv",
+    ] {
+        let error = open_with(password).err().expect(password).to_string();
+        assert!(error.contains(r#"user "a" looks like"#) && !error.contains(password), "{error}");
+    }
+    for password in ["$ecret", "PA$$WORD", "$100", "$", "a${b", "x${}y", "{pw}", "a$(b)c"] {
+        assert!(open_with(password).unwrap().allows(&format!("a:{password}"), Permission::Query));
+    }
+}
+
+#[test]
 fn errors_never_show_a_password() {
     let folder = TempDir::new().unwrap();
     let path = folder.path().join("users.json");
     fs::write(&path, r#"["ops:pearl"]"#).unwrap();
     let error = Users::open(&path).err().expect("it is refused").to_string();
     assert!(error.contains(r#""[0]" must be an object"#) && !error.contains("pearl"), "{error}");
-    fs::write(&path, r#"[{"username": "ops"}, {"username": "*"}]"#).unwrap();
+    fs::write(&path, r#"[{"username": "ops", "password": ""}, {"username": "*"}]"#).unwrap();
     assert_eq!(Users::open(&path).unwrap().without_password(), ["ops"]);
 }
 

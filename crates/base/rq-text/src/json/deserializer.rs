@@ -7,25 +7,23 @@ use serde::{
     forward_to_deserialize_any,
 };
 
-use super::{JsonError, Problem, UnknownKey, key_path, node::Node};
+use super::{JsonError, Problem, UnknownKey, is_comment_key, key_path, node::Node};
 
 /// Deserializes one value of a document.
 pub(super) struct NodeDeserializer<'a> {
     node: &'a Node,
     path: String,
-    /// See [`UnknownKey::element`].
-    element: usize,
     /// Shared by all values of the document.
     unknown_keys: &'a RefCell<Vec<UnknownKey>>,
 }
 
 impl<'a> NodeDeserializer<'a> {
     pub(super) fn root(node: &'a Node, unknown_keys: &'a RefCell<Vec<UnknownKey>>) -> Self {
-        Self { node, path: String::new(), element: 0, unknown_keys }
+        Self { node, path: String::new(), unknown_keys }
     }
 
     fn child(&self, node: &'a Node, path: String) -> Self {
-        Self { node, path, element: self.element, unknown_keys: self.unknown_keys }
+        Self { node, path, unknown_keys: self.unknown_keys }
     }
 
     /// Deserializes this value, and adds its path to any error.
@@ -60,9 +58,9 @@ impl<'a> NodeDeserializer<'a> {
             if let Some(&field) = fields.iter().find(|field| field.eq_ignore_ascii_case(key)) {
                 matched.retain(|(earlier, _)| *earlier != field);
                 matched.push((field, self.child(node, key_path(&self.path, key))));
-            } else {
+            } else if !is_comment_key(key) {
                 let (parent, name) = (self.path.clone(), key.clone());
-                let key = UnknownKey { parent, element: self.element, name, accepted: fields };
+                let key = UnknownKey { parent, name, accepted: fields };
                 self.unknown_keys.borrow_mut().push(key);
             }
         }
@@ -178,10 +176,8 @@ impl<'de> Deserializer<'de> for NodeDeserializer<'_> {
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, JsonError> {
         let Node::Array(elements) = self.node else { return self.wrong_type("an array") };
         let present = elements.iter().enumerate().filter(|(_, node)| !node.is_null());
-        let children = present.enumerate().map(|(element, (index, node))| Self {
-            element,
-            ..self.child(node, format!("{}[{index}]", self.path))
-        });
+        let children =
+            present.map(|(index, node)| self.child(node, format!("{}[{index}]", self.path)));
         visitor.visit_seq(Children::new(children))
     }
 

@@ -4,7 +4,8 @@
 //! - `null` is the same as leaving the key or array element out.
 //! - Keys match fields regardless of case.
 //! - If a key occurs more than once, the last occurrence wins.
-//! - Unknown keys are not errors. They are returned, so that the caller can warn about them.
+//!
+//! Unlike in Go, an unknown key is an error, unless it [is a comment](is_comment_key): see [`Parsed::strict`].
 //!
 //! An error names the key and the accepted values. It does not quote a mistyped value, which may be a secret. The caller
 //! adds the name of the file.
@@ -28,19 +29,17 @@ pub struct Document(Node);
 pub struct Parsed<T> {
     /// The value.
     pub value: T,
-    /// The keys that were ignored.
+    /// The keys that match no field, and are not comments.
     pub unknown_keys: Vec<UnknownKey>,
 }
 
-/// A key that matches no field. Displays as a warning that lists the accepted keys.
+/// A key that matches no field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownKey {
     /// The path of the enclosing object, such as `sub` or `[2]`; empty at the top level.
     parent: String,
-    /// If the key is inside an array, the index of its element in the resulting `Vec`, which omits nulls. Otherwise 0.
-    pub element: usize,
     /// The key as it is written in the document.
-    pub name: String,
+    name: String,
     accepted: &'static [&'static str],
 }
 
@@ -58,6 +57,7 @@ enum Problem {
     /// Completes the sentence "… must be".
     Expected(String),
     MissingKey(&'static str),
+    UnknownKeys(Vec<UnknownKey>),
     Invalid(String),
 }
 
@@ -110,17 +110,34 @@ impl<T> Parsed<T> {
         });
         self
     }
+
+    /// Returns the value.
+    ///
+    /// # Errors
+    /// There are unknown keys. The error names all of them.
+    pub fn strict(self) -> Result<T, JsonError> {
+        if self.unknown_keys.is_empty() {
+            return Ok(self.value);
+        }
+        Err(JsonError::new(Problem::UnknownKeys(self.unknown_keys)))
+    }
+}
+
+/// Whether a key is one of the usual substitutes for a comment, which JSON lacks: it begins with `_`, `#` or `//`, is
+/// `$schema`, or has a word such as `comment` or `note`.
+pub fn is_comment_key(key: &str) -> bool {
+    const PREFIXES: [&str; 4] = ["_", "#", "//", "$schema"];
+    const WORDS: [&str; 5] = ["comment", "comments", "description", "note", "notes"];
+
+    let key = key.to_ascii_lowercase();
+    let mut words = key.split(|character: char| !character.is_ascii_alphabetic());
+    PREFIXES.iter().any(|prefix| key.starts_with(prefix)) || words.any(|word| WORDS.contains(&word))
 }
 
 impl UnknownKey {
     /// The full path of the key, such as `sub.bukcet`.
     pub fn path(&self) -> String {
         key_path(&self.parent, &self.name)
-    }
-
-    /// The message for a caller that treats the key as an error.
-    pub fn rejection(&self) -> String {
-        format!("unknown key {:?}; the accepted keys are {}", self.path(), self.accepted.join(", "))
     }
 
     /// Whether the key is below the top level of the document.
@@ -132,7 +149,7 @@ impl UnknownKey {
 impl fmt::Display for UnknownKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (path, accepted) = (self.path(), self.accepted.join(", "));
-        write!(f, "unknown key {path:?} is ignored; the accepted keys are {accepted}")
+        write!(f, "unknown key {path:?}; the accepted keys are {accepted}")
     }
 }
 
@@ -160,6 +177,10 @@ impl fmt::Display for JsonError {
         match &self.problem {
             Problem::Syntax(reason) => write!(f, "invalid JSON: {reason}"),
             Problem::MissingKey(key) => write!(f, "{:?} is missing", key_path(path, key)),
+            Problem::UnknownKeys(keys) => {
+                let keys: Vec<_> = keys.iter().map(ToString::to_string).collect();
+                write!(f, "{}. To keep a key as a comment, begin it with _", keys.join("; "))
+            }
             Problem::Expected(what) if path.is_empty() => {
                 write!(f, "the top-level value must be {what}")
             }

@@ -51,14 +51,42 @@ fn keys_match_regardless_of_case_and_the_last_duplicate_wins() {
 }
 
 #[test]
-fn unknown_keys_are_reported_with_their_path() {
-    let parsed = read(r#"{"Comment": 1, "users": [null, {"id": "a", "admn": true}]}"#).unwrap();
-    assert_eq!(parsed.unknown_keys.len(), 2);
-    let [key] = &parsed.allowing(&["comment"]).unknown_keys[..] else { panic!("not one key") };
+fn all_unknown_keys_are_refused_with_their_path() {
+    let text = r#"{"Unused": 1, "nmae": "a", "users": [null, {"id": "a", "admn": true}]}"#;
+    let error = read(text).unwrap().allowing(&["unused"]).strict().unwrap_err();
     assert_eq!(
-        key.to_string(),
-        r#"unknown key "users[1].admn" is ignored; the accepted keys are id, admin"#
+        error.to_string(),
+        "unknown key \"nmae\"; the accepted keys are name, port, retries, timeout, users; \
+         unknown key \"users[1].admn\"; the accepted keys are id, admin. \
+         To keep a key as a comment, begin it with _"
     );
+}
+
+#[test]
+fn comments_are_not_unknown_keys() {
+    let is_accepted = |key: &str| {
+        let text = format!(r#"{{"{key}": "x", "users": [{{"id": "a", "{key}": ["y"]}}]}}"#);
+        read(&text).unwrap().strict().is_ok()
+    };
+    for key in [
+        "_nmae",
+        "__doc__",
+        "//",
+        "// why",
+        "#",
+        "$comment",
+        "$schema",
+        "Comment",
+        "comment2",
+        "port_comment",
+        "description",
+        "notes",
+    ] {
+        assert!(is_accepted(key), "{key}");
+    }
+    for key in ["", "name_", "name ", "$name", "notebook", "ports"] {
+        assert!(!is_accepted(key), "{key}");
+    }
 }
 
 #[test]

@@ -117,18 +117,22 @@ impl Consul {
         Ok(response.trim_ascii() == b"true")
     }
 
+    /// The ACL token; empty if there is none. Its file is read each time, because tokens are rotated.
+    pub(crate) fn token(&self) -> Result<String, Error> {
+        let path = &self.token_file;
+        if path.is_empty() {
+            return Ok(self.token.clone());
+        }
+        let failed = |source| Error::TokenFile { path: path.clone(), source };
+        Ok(rq_text::read_file(path).map_err(failed)?.trim().to_owned())
+    }
+
     fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, Error> {
         let mut request = self.client.request(method, url);
         if let Some(User { username, password }) = &self.user {
             request = request.basic_auth(username, Some(password));
         }
-        let mut token = self.token.clone();
-        if !self.token_file.is_empty() {
-            // Read the file for each request, because tokens are rotated.
-            let path = &self.token_file;
-            let failed = |source| Error::TokenFile { path: path.clone(), source };
-            rq_text::read_file(path).map_err(failed)?.trim().clone_into(&mut token);
-        }
+        let token = self.token()?;
         if token.is_empty() { Ok(request) } else { Ok(request.header("X-Consul-Token", token)) }
     }
 }

@@ -31,6 +31,12 @@ pub(crate) const UNUSED_KEYS: &[&str] = &[
     "max-unary-retries",
     "backoff-wait-between",
     "backoff-jitter-fraction",
+    "MaxCallSendMsgSize",
+    "MaxCallRecvMsgSize",
+    "DialOptions",
+    "Context",
+    "Logger",
+    "LogConfig",
 ];
 
 /// The keys of `-disco-config`.
@@ -44,6 +50,8 @@ pub(crate) struct Keys {
     #[serde(rename = "dial-timeout")]
     dial_timeout: GoDuration,
     tls_config: TlsKeys,
+    /// Go's `tls.Config`, as rqlite accepts it. It selects HTTPS; only `tls_config` has settings.
+    tls: Option<serde::de::IgnoredAny>,
 }
 
 /// A client for one key.
@@ -61,12 +69,13 @@ pub(crate) struct Etcd {
 
 impl Etcd {
     pub(crate) fn new(keys: Keys, key: String) -> Result<Self, ConfigError> {
-        let Keys { mut endpoints, username, password, token, dial_timeout, tls_config } = keys;
+        let Keys { mut endpoints, username, password, token, dial_timeout, tls_config, tls } = keys;
         if endpoints.is_empty() {
             endpoints.push(ENDPOINT.to_owned());
         }
         // As in etcd's own client, TLS settings imply HTTPS.
-        let scheme = if tls_config == TlsKeys::default() { "http" } else { "https" };
+        let scheme =
+            if tls_config == TlsKeys::default() && tls.is_none() { "http" } else { "https" };
         let urls = endpoints.iter().map(|endpoint| {
             let has_scheme = endpoint.contains("://");
             let text = if has_scheme { endpoint.clone() } else { format!("{scheme}://{endpoint}") };

@@ -36,7 +36,7 @@ use std::{
 };
 
 use rq_sqlite::EntryId;
-use rq_storage::{Files, Log, Position, read_small, replace_small};
+use rq_storage::{Files, Log, Position, UntouchedFiles, read_small, replace_small};
 
 pub use self::plan::{RecoveryBase, recovery_bases};
 pub(crate) use self::void::void_entries;
@@ -100,6 +100,18 @@ fn error_chain(error: &dyn std::error::Error) -> String {
         source = cause.source();
     }
     text
+}
+
+/// Validates the peers file of a data directory, if it has one. Changes nothing.
+///
+/// # Errors
+/// The file is invalid.
+pub fn check_peers_file(directory: &Path) -> Result<(), OpenError> {
+    let path = directory.join("raft").join(PEERS_FILE);
+    if path.exists() {
+        PeersFile::read(&UntouchedFiles, &path)?;
+    }
+    Ok(())
 }
 
 /// Recovers the node if the operator's file asks for it, or finishes an interrupted recovery. Returns whether it did.

@@ -53,10 +53,7 @@ impl PeersFile {
             |error: &dyn Error| OpenError::PeersFile(format!("{}: {error}", path.display()));
         let text = rq_text::decode(bytes).map_err(|error| invalid(&error))?;
         let parsed = Document::parse(text).and_then(|document| document.read::<Vec<ListedPeer>>());
-        let Parsed { value: mut peers, unknown_keys } = parsed.map_err(|error| invalid(&error))?;
-        for key in unknown_keys {
-            tracing::warn!(component = "store", "{}: {key}", path.display());
-        }
+        let mut peers = parsed.and_then(Parsed::strict).map_err(|error| invalid(&error))?;
         check_nodes(&peers).map_err(OpenError::PeersFile)?;
         for peer in &peers {
             check_address(&peer.address).map_err(OpenError::Recovery)?;
@@ -124,6 +121,10 @@ mod tests {
                 r#"failed to read peers file: peers.json: "[0].id" must be a string"#,
             ),
             (r#"[{"address": "a:1"}]"#, "failed to read peers file: empty ID in configuration"),
+            (
+                r#"[{"id": "a", "address": "a:1", "nonvoter": true}]"#,
+                r#"failed to read peers file: peers.json: unknown key "[0].nonvoter""#,
+            ),
             (r#"[{"id": "a"}]"#, "failed to read peers file: empty address in configuration"),
             (
                 r#"[OK, {"id": "a", "address": "b:1"}]"#,
