@@ -31,20 +31,34 @@ pub(crate) fn render(matches: &ArgMatches, data_directory: &Path, secrets: &[Str
 }
 
 fn value(flag: &Arg, text: &str, secrets: &[String]) -> toml::Value {
+    let is_webhook = flag.get_long() == Some("cdc-config");
     let typed = match Kind::of(flag) {
         Kind::Bool => text.parse().ok().map(|Switch(switch)| switch.into()),
         Kind::Int | Kind::Uint | Kind::Size => goflag::parse_int(text).ok().map(Into::into),
         // Text that is not valid JSON cannot be searched for secrets.
         Kind::Text if cli::accepts_json(flag) && text.trim_start().starts_with('{') => {
-            let table = serde_json::from_str(text).ok().and_then(|json| convert(&json, secrets));
-            table.or_else(|| Some(REMOVED.into()))
+            let mut json = serde_json::from_str(text).ok();
+            if is_webhook && let Some(json) = &mut json {
+                redact_url_paths(json);
+            }
+            json.and_then(|json| convert(&json, secrets)).or_else(|| Some(REMOVED.into()))
         }
+        Kind::Text if is_webhook => Some(string(&rq_text::without_url_path(text), secrets)),
         Kind::Text if flag.get_long() == Some("heartbeat-url") && !text.is_empty() => {
             Some(REMOVED.into())
         }
         Kind::Text | Kind::Duration => None,
     };
     typed.unwrap_or_else(|| string(text, secrets))
+}
+
+/// Redacts the URLs among the values of an object, whatever their keys, which may be misspelled.
+fn redact_url_paths(json: &mut Value) {
+    for value in json.as_object_mut().into_iter().flat_map(|object| object.values_mut()) {
+        if let Value::String(text) = value {
+            *text = rq_text::without_url_path(text);
+        }
+    }
 }
 
 /// Converts JSON to TOML, which has no null.

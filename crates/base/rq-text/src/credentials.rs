@@ -25,7 +25,7 @@ pub fn without_credentials(text: &str) -> String {
 }
 
 /// Redacts the values of a URL's query parameters whose names suggest a secret.
-pub fn without_secret_parameters(text: &str) -> String {
+fn without_secret_parameters(text: &str) -> String {
     let mut parts = text.split_inclusive(['?', '&']);
     let mut clean = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -46,6 +46,20 @@ pub fn without_secret_parameters(text: &str) -> String {
     clean
 }
 
+/// Redacts all of a webhook's URL except its scheme, host and port. Text that is no URL is unchanged.
+pub fn without_url_path(text: &str) -> String {
+    let Some((scheme, rest)) = text.split_once("://") else { return text.to_owned() };
+    let (authority, path) = rest.split_at(rest.find(['/', '\\', '?', '#']).unwrap_or(rest.len()));
+    let host = match authority.rsplit_once('@') {
+        Some((_, host)) => format!("{REMOVED}@{host}"),
+        None => authority.to_owned(),
+    };
+    match path {
+        "" | "/" => format!("{scheme}://{host}{path}"),
+        _ => format!("{scheme}://{host}/{REMOVED}"),
+    }
+}
+
 /// Whether a key of a JSON configuration holds a token, a password or a private key.
 pub fn is_secret_key(key: &str) -> bool {
     let key = key.to_ascii_lowercase().replace(['-', '_'], "");
@@ -62,19 +76,30 @@ pub fn argument_without_credentials(word: &str) -> String {
     }
 }
 
-/// Redacts a command line: each argument as by [`argument_without_credentials`], and the whole heartbeat URL.
+/// Redacts a command line: the whole heartbeat URL, all of a webhook except its host, and any other argument as by
+/// [`argument_without_credentials`].
 pub fn arguments_without_credentials(
     words: impl IntoIterator<Item = impl AsRef<std::ffi::OsStr>>,
 ) -> Vec<String> {
-    let is_secret_flag = |word: &str| matches!(word, "-heartbeat-url" | "--heartbeat-url");
     let mut clean: Vec<String> = Vec::new();
     for word in words {
         let word = word.as_ref().to_string_lossy();
-        clean.push(match word.split_once('=') {
-            _ if clean.last().is_some_and(|flag| is_secret_flag(flag)) => REMOVED.to_owned(),
-            Some((flag, _)) if is_secret_flag(flag) => format!("{flag}={REMOVED}"),
-            _ => argument_without_credentials(&word),
-        });
+        let as_value = clean.last().and_then(|flag| redact_flag_value(flag, &word));
+        let as_flag = word
+            .split_once('=')
+            .and_then(|(flag, value)| Some(format!("{flag}={}", redact_flag_value(flag, value)?)));
+        clean.push(as_value.or(as_flag).unwrap_or_else(|| argument_without_credentials(&word)));
     }
     clean
+}
+
+/// Redacts the value of a flag whose URL is itself a secret; `None` for other flags.
+fn redact_flag_value(flag: &str, value: &str) -> Option<String> {
+    match flag.strip_prefix('-')?.trim_start_matches('-') {
+        "heartbeat-url" => Some(REMOVED.to_owned()),
+        // JSON can spell a URL in many ways.
+        "cdc-config" if value.contains('{') => Some(REMOVED.to_owned()),
+        "cdc-config" => Some(without_url_path(value)),
+        _ => None,
+    }
 }

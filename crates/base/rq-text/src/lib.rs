@@ -21,7 +21,7 @@ use std::{borrow::Cow, fmt, fs, io, path::Path};
 
 pub use credentials::{
     REMOVED, argument_without_credentials, arguments_without_credentials, is_secret_key,
-    without_credentials, without_secret_parameters,
+    without_credentials, without_url_path,
 };
 pub use expand::expand;
 pub use words::{command_line, counted, password_flaw};

@@ -66,9 +66,11 @@ pub enum ConfigError {
     /// Invalid JSON, or a value of the wrong type.
     #[error(transparent)]
     Json(#[from] JsonError),
-    /// Inline JSON has an unknown key. In a file, that is only a warning.
-    #[error("{0}")]
-    UnknownKey(String),
+    /// The filter is empty, probably because of an unset variable.
+    #[error(
+        "\"table_filter\" is empty, so all tables would be sent: give it a value, or remove the key"
+    )]
+    EmptyFilter,
     /// The endpoint has an unsupported scheme.
     #[error(
         "cdc: unsupported scheme \"{0}\"; \"endpoint\" must be an http:// or https:// URL, or \"stdout\""
@@ -118,27 +120,25 @@ impl Config {
             return Self::check(ConfigKeys { endpoint: value.to_owned(), ..ConfigKeys::default() });
         }
         if value.trim_start().starts_with('{') && fs::metadata(value).is_err() {
-            let parsed = Document::parse(value)?.read::<ConfigKeys>()?;
-            return match parsed.unknown_keys.first() {
-                Some(key) => Err(ConfigError::UnknownKey(key.rejection())),
-                None => Self::check(parsed.value),
-            };
+            return Self::parse(value.as_bytes());
         }
-        let path = || value.to_owned();
+
+        // The value may be a mistyped URL.
+        let path = || rq_text::without_url_path(value);
         let bytes = fs::read(value).map_err(|source| ConfigError::File { path: path(), source })?;
-        Self::parse(&bytes, value)
+        Self::parse(&bytes)
             .map_err(|error| ConfigError::InFile { path: path(), error: Box::new(error) })
     }
 
-    fn parse(bytes: &[u8], path: &str) -> Result<Self, ConfigError> {
-        let parsed = Document::parse(rq_text::decode(bytes)?)?.read()?;
-        for key in &parsed.unknown_keys {
-            tracing::warn!(component = "cdc-service", "{path}: {key}");
-        }
-        Self::check(parsed.value)
+    fn parse(bytes: &[u8]) -> Result<Self, ConfigError> {
+        Self::check(Document::parse(rq_text::decode(bytes)?)?.read()?.strict()?)
     }
 
     fn check(keys: ConfigKeys) -> Result<Self, ConfigError> {
+        if keys.table_filter.as_deref() == Some("") {
+            return Err(ConfigError::EmptyFilter);
+        }
+
         let or_millis =
             |given: GoDuration, default| given.positive().unwrap_or(Duration::from_millis(default));
         let max_backoff = or_millis(keys.transmit_max_backoff, 30_000);
@@ -162,18 +162,11 @@ impl Config {
         })
     }
 
-    /// The endpoint for display, with credentials redacted.
+    /// The endpoint for display. Of a URL, that is only the scheme, host and port, because any other part may be a secret.
     pub fn destination(&self) -> String {
         match &self.endpoint {
             Endpoint::Stdout => "stdout".to_owned(),
-            Endpoint::Http(url) => {
-                let mut shown = url.clone();
-                let hidden = url.password().map(|_| "xxxxx");
-                match shown.set_password(hidden) {
-                    Ok(()) => rq_text::without_secret_parameters(shown.as_str()),
-                    Err(()) => "a URL without a host".to_owned(),
-                }
-            }
+            Endpoint::Http(url) => url.origin().ascii_serialization(),
         }
     }
 
@@ -218,13 +211,13 @@ mod tests {
     use super::*;
 
     fn read(json: &str) -> Result<Config, ConfigError> {
-        Config::parse(json.as_bytes(), "cdc.json")
+        Config::parse(json.as_bytes())
     }
 
     #[test]
     fn a_url_or_stdout_selects_the_defaults() {
         let config = Config::read("http://user:secret@localhost:8080/cdc").unwrap();
-        assert_eq!(config.destination(), "http://user:xxxxx@localhost:8080/cdc");
+        assert_eq!(config.destination(), "http://localhost:8080");
         assert_eq!(config.batch_entries_max, 10);
         assert_eq!(config.batch_time_max, Duration::from_millis(200));
         assert_eq!(config.max_attempts, None);
@@ -236,7 +229,7 @@ mod tests {
         let numbers = r#"{"endpoint":"HTTP://a/","max_batch_delay":250000000,"transmit_retry_policy":1,
             "transmit_min_backoff":0,"transmit_max_backoff":2000000000,"transmit_max_retries":3}"#;
         let words = r#"{"endpoint":"http://a/","max_batch_delay":"250ms","transmit_retry_policy":"ExponentialRetryPolicy",
-            "transmit_min_backoff":"1s","transmit_max_backoff":"2s","transmit_max_retries":3,"extra":1}"#;
+            "transmit_min_backoff":"1s","transmit_max_backoff":"2s","transmit_max_retries":3,"_extra":1}"#;
         for json in [numbers, words] {
             let config = read(json).unwrap();
             assert_eq!(config.batch_time_max, Duration::from_millis(250));
@@ -271,6 +264,9 @@ mod tests {
                 r#""transmit_retry_policy" must be 0 or "LinearRetryPolicy""#,
             ),
             ("{", "EOF"),
+            (r#"{"endpoint":"http://a/","tables_filter":"a"}"#, "unknown key \"tables_filter\""),
+            (r#"{"endpoint":"http://a/","tls":{"ca_file":"a"}}"#, "unknown key \"tls.ca_file\""),
+            (r#"{"endpoint":"http://a/","table_filter":""}"#, "all tables would be sent"),
         ] {
             let error = read(json).unwrap_err().to_string();
             assert!(error.contains(expected), "{json}: {error}");

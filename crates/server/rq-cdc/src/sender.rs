@@ -144,7 +144,8 @@ impl Sender {
             if attempts == 1 {
                 tracing::warn!(
                     component = "cdc-service",
-                    "failed to deliver changes, retrying: {failure}"
+                    "failed to deliver changes, retrying: {}: {failure}",
+                    self.config.destination()
                 );
             }
             if self.config.max_attempts.is_some_and(|most| attempts >= most) {
@@ -183,7 +184,7 @@ impl Sender {
             request = request.header(HOST, host);
         }
         let response = request.body(body.to_vec()).send().await;
-        match response.map_err(|error| describe(&error))?.status() {
+        match response.map_err(|error| describe(&error.without_url()))?.status() {
             StatusCode::OK | StatusCode::ACCEPTED => Ok(()),
             status => Err(format!("the endpoint responded with {status}; expected 200 or 202")),
         }
@@ -206,6 +207,7 @@ impl HttpEndpoint {
     fn new(url: &Url, tls: &TlsFiles, timeout: Duration) -> Result<Self, rq_outbound::Error> {
         let builder = rq_outbound::client_builder(tls.read()?, url.scheme() == "https")?
             .redirect(redirect::Policy::custom(follow_with_body))
+            .referer(false)
             .timeout(timeout);
         let host = url.host_str().filter(|_| !tls.server_name.is_empty()).map(|host| {
             url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))

@@ -123,11 +123,23 @@ fn redact(value: Value) -> Value {
                 // Booleans and nulls only reveal whether a secret is set.
                 let may_stay = matches!(value, Value::Bool(_) | Value::Null);
                 let value = if is_secret && !may_stay { REMOVED.into() } else { redact(value) };
+                let value = redact_webhook(&name, value);
                 (name, value)
             };
             Value::Object(entries.into_iter().map(entry).collect())
         }
         other => other,
+    }
+}
+
+/// Redacts the path of the webhook, which nodes before 0.12.0 show under these keys.
+fn redact_webhook(key: &str, value: Value) -> Value {
+    match (key, value) {
+        ("sink", Value::String(url)) => rq_text::without_url_path(&url).into(),
+        ("cmdline", Value::Array(words)) => {
+            rq_text::arguments_without_credentials(words.iter().filter_map(Value::as_str)).into()
+        }
+        (_, value) => value,
     }
 }
 
@@ -160,6 +172,12 @@ fn serialize(name: &str, index: &Value, nodes: &Map<String, Value>) -> io::Resul
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_webhook_of_an_older_node_is_redacted() {
+        let shown = |url: &str| json!({ "cdc": { "sink": url }, "cmdline": ["-cdc-config", url] });
+        assert_eq!(redact(shown("https://a/hooks/pearl")), shown("https://a/[removed]"));
+    }
 
     #[test]
     fn secrets_are_redacted() {
