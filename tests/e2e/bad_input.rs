@@ -117,7 +117,8 @@ fn try_request(node: &Node, bytes: &[u8]) -> io::Result<Response> {
 #[test]
 fn headers_beyond_the_limit_are_431() {
     let victim = NodeUnderTest::start();
-    let long = format!("GET /db/query?q={} HTTP/1.1\r\nHost: node\r\n\r\n", "x".repeat(20_000));
+    let long =
+        format!("GET /db/query?q={} HTTP/1.1\r\nHost: localhost\r\n\r\n", "x".repeat(20_000));
     let response = try_request(&victim.node, long.as_bytes()).unwrap();
     assert_eq!(response.status, 431, "{response:?}");
     let many = format!("GET /readyz HTTP/1.1\r\n{}\r\n", "X-Name: value\r\n".repeat(2000));
@@ -131,12 +132,13 @@ fn bodies_beyond_the_limit_are_413() {
     let victim = NodeUnderTest::start();
     // A `Content-Length` above the limit is rejected before the body is sent.
     let announced =
-        "POST /db/execute HTTP/1.1\r\nHost: node\r\nContent-Length: 99999999999\r\n\r\n";
+        "POST /db/execute HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99999999999\r\n\r\n";
     let response = try_request(&victim.node, announced.as_bytes()).unwrap();
     assert_eq!(response.status, 413, "{response:?}");
     // A chunked body is rejected when it exceeds the limit.
     let mut chunked =
-        b"POST /db/execute HTTP/1.1\r\nHost: node\r\nTransfer-Encoding: chunked\r\n\r\n".to_vec();
+        b"POST /db/execute HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
+            .to_vec();
     for _ in 0..20 {
         chunked.extend_from_slice(b"10000\r\n");
         chunked.extend_from_slice(&[b' '; 0x10000]);
@@ -177,7 +179,7 @@ fn a_body_that_does_not_arrive_is_408() {
     let mut connection = victim.node.connect();
     connection
         .send_bytes(
-            b"POST /db/execute HTTP/1.1\r\nHost: node\r\nContent-Length: 100\r\n\r\n[\"DELETE",
+            b"POST /db/execute HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n[\"DELETE",
         )
         .unwrap();
     let response = connection.receive().unwrap();
@@ -242,7 +244,7 @@ fn pipelined_requests_are_answered_in_order() {
 #[test]
 fn chunked_bodies_are_read_and_broken_ones_refused() {
     let victim = NodeUnderTest::start();
-    let head = "POST /db/query HTTP/1.1\r\nHost: node\r\nTransfer-Encoding: chunked\r\n\r\n";
+    let head = "POST /db/query HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
     let good = format!(
         "{head}3;ext=1\r\n[\"S\r\nD\r\nELECT 5 AS a\"\r\n1\r\n]\r\n0\r\nX-Trailer: y\r\n\r\n"
     );
@@ -262,7 +264,7 @@ fn expect_100_continue_is_honored() {
     let mut connection = victim.node.connect();
     let body = r#"["SELECT 6 AS a"]"#;
     let head = format!(
-        "POST /db/query HTTP/1.1\r\nHost: node\r\nExpect: 100-continue\r\nContent-Length: {}\r\n\r\n",
+        "POST /db/query HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: {}\r\n\r\n",
         body.len()
     );
     connection.send_bytes(head.as_bytes()).unwrap();
@@ -275,7 +277,7 @@ fn expect_100_continue_is_honored() {
 #[test]
 fn malformed_requests_are_refused() {
     let victim = NodeUnderTest::start();
-    let smuggled = "POST /db/execute HTTP/1.1\r\nHost: node\r\nContent-Length: 4\r\n\
+    let smuggled = "POST /db/execute HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\
                     Content-Length: 22\r\n\r\n[\"DELETE FROM kept\"]  ";
     let cases: &[&[u8]] = &[
         b"\r\n\r\n\r\n",
@@ -284,12 +286,12 @@ fn malformed_requests_are_refused() {
         b"GET /readyz\r\n\r\n",
         b"GET /readyz HTTP/9.9\r\n\r\n",
         b"GET  /readyz HTTP/1.1\r\n\r\n",
-        b"GET /read\x00yz HTTP/1.1\r\nHost: node\r\n\r\n",
+        b"GET /read\x00yz HTTP/1.1\r\nHost: localhost\r\n\r\n",
         b"GET /readyz HTTP/1.1\r\nHost node\r\n\r\n",
         b"GET /readyz HTTP/1.1\r\nHost: a\x00b\r\n\r\n",
         b"GET /readyz HTTP/1.1\r\n: empty\r\n\r\n",
-        b"POST /db/execute HTTP/1.1\r\nHost: node\r\nContent-Length: -1\r\n\r\n",
-        b"POST /db/execute HTTP/1.1\r\nHost: node\r\nContent-Length: x\r\n\r\n",
+        b"POST /db/execute HTTP/1.1\r\nHost: localhost\r\nContent-Length: -1\r\n\r\n",
+        b"POST /db/execute HTTP/1.1\r\nHost: localhost\r\nContent-Length: x\r\n\r\n",
         b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
         b"\x00\x00\x00\x00\x00\x00\x00\x00",
         smuggled.as_bytes(),

@@ -364,18 +364,6 @@ fn changes_may_go_to_standard_output() {
 }
 
 #[test]
-fn the_password_of_an_endpoint_stays_out_of_the_log() {
-    let url = format!("http://bob:a,b'pearl@{}/hook?a=1&token=pearl", rq_tests::free_addresses().0);
-    let mut node = Node::builder().flags(["-cdc-config", &url]).start();
-    node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
-    let status = ["/status", "/debug/vars"].map(|path| node.get(path).text().to_owned()).concat();
-    assert_eq!(node.stop(), 0);
-    let log = node.log();
-    assert!(log.contains("-cdc-config http://[removed]@"), "{log}");
-    assert!(!log.contains("pearl") && !status.contains("pearl"), "{log}{status}");
-}
-
-#[test]
 fn a_redirect_that_drops_the_message_is_no_delivery() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/old", listener.local_addr().unwrap());

@@ -114,6 +114,9 @@ mod automation;
 /// The checks with which a rolling restart protects the cluster.
 mod roll_checks;
 
+/// Settings that would leave a node open, and `rqd -check`.
+mod unsafe_settings;
+
 /// Requests that one node relays to another.
 mod relay;
 

@@ -99,6 +99,9 @@ mod links;
 /// Host names whose addresses change, with slow or no DNS.
 mod names;
 
+/// A cluster that adopts a secret for its Raft port.
+mod raft_port;
+
 /// A node whose clock is wrong by days.
 mod wrong_clock;
 
@@ -191,6 +194,7 @@ fn main() -> ExitCode {
         nemesis::suites(),
         links::suites(),
         names::suites(),
+        raft_port::suites(),
         wrong_clock::suites(),
         mount::suites(),
         mount::rule_suites(),

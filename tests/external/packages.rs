@@ -466,7 +466,8 @@ impl Image {
 
 fn image() {
     let image = Image::unpack();
-    let words: Vec<_> = image.words.iter().map(String::as_str).collect();
+    let mut words = vec!["/bin/sh", "-c", r#"RQ_ALLOW_ANONYMOUS=true exec "$0" "$@""#];
+    words.extend(image.words.iter().map(String::as_str));
     for _ in 0..2 {
         let mut machine = image.start("rq1", &words);
         machine.wait_for("rqctl health");
@@ -498,7 +499,7 @@ fn image() {
     // Start the container as rqlite's Helm chart does, with the variables of its Compose files.
     let script = "rm -f /rqlite/file/data/raft/peers.info
         cp /config/peers/peers.json /rqlite/file/data/raft/
-        export RQLITE_USE_STATIC_PEERS=false
+        export RQLITE_USE_STATIC_PEERS=false RQ_ALLOW_ANONYMOUS=true
         export ENABLE_FK=1 HTTP_ADDR=rq1:4011 SQLITE_EXTENSIONS='none, idle'
         exec /bin/docker-entrypoint.sh \"$0\" \"$@\"";
     let machine = image

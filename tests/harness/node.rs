@@ -338,6 +338,11 @@ impl Node {
         self.builder.flags = flags.to_vec();
     }
 
+    /// Sets an environment variable from the next start on.
+    pub fn set_variable(&mut self, name: &str, value: &str) {
+        self.builder.variables.push((name.to_owned(), value.to_owned()));
+    }
+
     /// Uses another program from the next start on.
     pub fn use_program(&mut self, program: &Path) {
         self.builder.program = Some(program.to_owned());

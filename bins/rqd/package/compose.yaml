@@ -1,11 +1,14 @@
 # Three nodes on one machine, to try a cluster: docker compose up
-# Anyone who can reach port 4001 has full access; add -auth before exposing it.
+# Anyone who can reach a node has full access, so port 4001 is published only on localhost. Before you expose it,
+# replace RQ_ALLOW_ANONYMOUS with -auth, -join-as and -cluster-secret-file: rqctl manual security
 
 name: rq
 
 x-node: &node
   image: rq:${RQ_VERSION:-0.12.0}
   command: ["-bootstrap-expect", "3", "-join", "rq1:4002,rq2:4002,rq3:4002"]
+  environment:
+    RQ_ALLOW_ANONYMOUS: "true"
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

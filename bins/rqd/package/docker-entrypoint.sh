@@ -63,6 +63,8 @@ fi
 
 sleep "${START_DELAY:-0}"
 name=$(hostname -f 2>/dev/null || hostname)
+# The node listens on all addresses. Only rqd can tell whether its flags or its configuration file protect them.
+export RQ_REQUIRE_AUTH=true
 # The last occurrence of a flag wins.
 exec rqd \
   ${NODE_ID:+-node-id "$NODE_ID"} \

@@ -9,9 +9,11 @@ image:
 
 replicaCount: 3
 
-# rqctl needs temporary space. The chart mounts nothing at /tmp, and some container runtimes ignore an image's volumes.
 extraEnv:
+  # rqctl needs temporary space. The chart mounts nothing at /tmp, and some container runtimes ignore an image's volumes.
   - {name: TMPDIR, value: /rqlite}
+  # Every pod that can reach the Service has full access. Remove this when you add users: rqctl manual kubernetes
+  - {name: RQ_ALLOW_ANONYMOUS, value: "true"}
 
 securityContext:
   readOnlyRootFilesystem: true

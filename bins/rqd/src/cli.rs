@@ -9,6 +9,7 @@
 mod manual;
 mod own;
 mod topics;
+pub(crate) mod variables;
 
 use std::ffi::OsString;
 
@@ -19,6 +20,7 @@ use crate::goflag::{Kind, parse_int, parse_size, parse_uint};
 pub use manual::MAN_SECTIONS;
 pub use own::{LogFormat, LogLevel, OwnFlags};
 pub use topics::TOPICS;
+pub use variables::Variables;
 
 /// The summary and description in the man page.
 const ABOUT: &str = "a node of a replicated SQLite database with an HTTP API";
@@ -82,6 +84,9 @@ pub struct Cli {
     /// Flags rqlited does not have.
     #[command(flatten)]
     pub own: OwnFlags,
+    /// The settings from the environment.
+    #[arg(skip)]
+    pub variables: Variables,
     /// Directory for all data of the node; created if it does not exist
     #[arg(value_name = "data directory", value_hint = clap::ValueHint::DirPath)]
     pub args: Vec<OsString>,
@@ -118,7 +123,7 @@ pub struct FileFlags {
     /// TOML file whose keys are the names of these flags, plus data-dir. The command line overrides it
     #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::FilePath)]
     pub config: String,
-    /// Validate the settings and the files that they name, then exit. Changes nothing and opens no port
+    /// Validate the settings, and the files and extensions that they name, then exit. Changes nothing and opens no port
     #[arg(long, value_name = "bool", default_value = "false")]
     pub check: Switch,
     /// Print the effective settings as a configuration file, without secrets, then exit
@@ -150,8 +155,7 @@ pub struct HttpFlags {
     /// Origin whose web pages may call the API, or * for all; sent as Access-Control-Allow-Origin (CORS). Default: none
     #[arg(long, value_name = "string", default_value = "")]
     pub http_allow_origin: String,
-    /// CA certificates (PEM file) that verify HTTP clients; reloaded on change. Default: the system's trust
-    /// store
+    /// CA certificates (PEM file) that verify HTTP clients with -http-verify-client; reloaded on change
     #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::FilePath)]
     pub http_ca_cert: String,
     /// Server certificate (PEM file) of the HTTP API; enables HTTPS. Reloaded on change
@@ -160,7 +164,7 @@ pub struct HttpFlags {
     /// Private key (PEM file) for -http-cert
     #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::FilePath)]
     pub http_key: String,
-    /// Require a valid certificate from every HTTP client (mTLS)
+    /// Require a valid certificate from every HTTP client (mTLS). Requires -http-ca-cert
     #[arg(long, value_name = "bool", default_value = "false")]
     pub http_verify_client: Switch,
     /// Common name (CN) that client certificates must have. Requires -http-verify-client
@@ -190,7 +194,7 @@ pub struct InternodeFlags {
     /// Do not verify the certificates of nodes that this node connects to
     #[arg(long, value_name = "bool", default_value = "false")]
     pub node_no_verify: Switch,
-    /// Require a valid certificate from every node that connects (mTLS)
+    /// Require a valid certificate from every node that connects (mTLS). Requires -node-cert and -node-ca-cert
     #[arg(long, value_name = "bool", default_value = "false")]
     pub node_verify_client: Switch,
     /// Host name to verify in other nodes' certificates. Default: the host being connected to
@@ -223,7 +227,7 @@ pub struct ClusterFlags {
     #[arg(long, value_name = "string", default_value = "")]
     pub join_as: String,
     /// Number of voters that must find each other before they bootstrap a new cluster. 0 bootstraps
-    /// immediately
+    /// immediately; more than 1 requires -join or -disco-mode
     #[arg(long, value_name = "int", default_value = "0", value_parser = parse_int, allow_hyphen_values = true)]
     pub bootstrap_expect: i64,
     /// Timeout for bootstrapping a cluster with -bootstrap-expect

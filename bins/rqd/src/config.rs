@@ -2,7 +2,7 @@
 //!
 //! [`Config::check`] applies the rules of rqlited in its order and with its messages, because scripts test for them;
 //! then our own. It stops at the first problem. It opens, binds and creates nothing; on disk it only checks whether
-//! paths of extensions exist.
+//! paths of extensions exist. Settings that are valid but unsafe are the subject of `refusals`.
 
 mod address;
 mod archive;
@@ -34,7 +34,7 @@ pub use limits::Limits;
 pub use timing::RaftTiming;
 
 use crate::{
-    cli::{Cli, OtlpFlags, QueueFlags, SqliteFlags},
+    cli::{Cli, OtlpFlags, QueueFlags, SqliteFlags, variables::HTTP_ALLOW_HOST},
     goflag::GoDuration,
 };
 
@@ -95,6 +95,8 @@ pub struct Config {
     pub log: LogConfig,
     /// Warnings to log at start about settings that are accepted, but have no effect or an unexpected one.
     pub warnings: Vec<String>,
+    /// The refusals of unsafe settings, for `-check` to report. Without that flag, they have prevented the start.
+    pub refusals: Vec<String>,
 }
 
 /// The HTTP API.
@@ -106,6 +108,8 @@ pub struct HttpConfig {
     pub advertised: HostPort,
     /// The value of the `Access-Control-Allow-Origin` header; `None` sends none.
     pub allow_origin: Option<String>,
+    /// The names of `-http-allow-host` and its environment variable.
+    pub allowed_hosts: Vec<String>,
     /// The TLS files; `None` serves plain HTTP.
     pub tls: Option<ServerTlsOptions>,
 }
@@ -229,6 +233,7 @@ impl Config {
                 bind: addresses.http_bind,
                 advertised: addresses.http_advertised,
                 allow_origin: given(&cli.http.http_allow_origin),
+                allowed_hosts: allowed_hosts(cli)?,
                 tls: https(cli),
             },
             raft_bind: addresses.raft_bind,
@@ -258,6 +263,7 @@ impl Config {
                 compatibility_warnings(cli),
             ]
             .concat(),
+            refusals: Vec::new(),
             // Last, as rqlited notices these only when it opens its store.
             raft: raft(cli)?,
         })
@@ -290,11 +296,11 @@ fn history_warnings(cli: &Cli) -> Vec<String> {
 }
 
 /// Finds the data directory among the arguments after the flags.
-fn data_directory(args: &[OsString]) -> Result<PathBuf, ConfigError> {
+pub(crate) fn data_directory(args: &[OsString]) -> Result<PathBuf, ConfigError> {
     let missing = || ConfigError::fatal("data directory path is required");
     let (directory, rest) = args.split_first().ok_or_else(missing)?;
     if !rest.is_empty() {
-        let rest: Vec<_> = rest.iter().map(|word| word.to_string_lossy()).collect();
+        let rest = rq_text::arguments_without_credentials(rest);
         return Err(ConfigError::Bare(format!(
             "arguments after data directory ({}) are not accepted ([{}])",
             directory.to_string_lossy(),
@@ -311,6 +317,28 @@ fn data_directory(args: &[OsString]) -> Result<PathBuf, ConfigError> {
     path::absolute(&directory).map_err(|error: io::Error| {
         ConfigError::fatal(format!("failed to make {} absolute: {error}", directory.display()))
     })
+}
+
+fn allowed_hosts(cli: &Cli) -> Result<Vec<String>, ConfigError> {
+    let lists = [
+        ("-http-allow-host", &cli.own.http_allow_host),
+        (HTTP_ALLOW_HOST, &cli.variables.http_allow_host),
+    ];
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
+
+    let mut hosts = Vec::new();
+    for (setting, list) in lists {
+        for host in list.split(',').map(str::trim).filter(|host| !host.is_empty()) {
+            if !host.strip_prefix("*.").unwrap_or(host).bytes().all(is_allowed) {
+                return Err(ConfigError::fatal(format!(
+                    "{setting}: {host:?} is not a host name; write it without a scheme or port, as in \
+                     db.example or *.example"
+                )));
+            }
+            hosts.push(host.to_owned());
+        }
+    }
+    Ok(hosts)
 }
 
 fn https(cli: &Cli) -> Option<ServerTlsOptions> {

@@ -58,7 +58,12 @@ pub(crate) fn parse_with_text(
         .map_err(|error| ParseStop::Invalid(error.to_string()))?;
     for id in matches.ids().map(clap::Id::as_str) {
         if matches.value_source(id) == Some(clap::parser::ValueSource::CommandLine) {
-            cli.own.explicit.insert(id.replace('_', "-"));
+            let name = id.replace('_', "-");
+            let value = matches.get_raw(id).and_then(|mut values| values.next_back());
+            if value.is_some_and(|value| value.to_string_lossy().trim().is_empty()) {
+                cli.own.empty.insert(name.clone());
+            }
+            cli.own.explicit.insert(name);
         }
     }
     Ok((cli, matches))

@@ -1,7 +1,7 @@
 //! The server program: command line, configuration, logs, start and stop.
 //!
 //! A run has these stages: [`goflag`] parses the arguments by the definitions in [`cli`], after those that
-//! `config_file` derives from `-config`; [`config`] validates them,
+//! `config_file` derives from `-config`; [`config`] validates them, `refusals` rejects unsafe ones,
 //! [`telemetry`] sets up logging, and `startup` opens the listeners, the node and the HTTP server. Nothing is opened,
 //! bound or created before the configuration is valid. Requested output (`-version`, `-h`, `-inspect`) goes to standard
 //! output, everything else to standard error.
@@ -9,7 +9,7 @@
 //! | exit code | when |
 //! |---|---|
 //! | 0 | stopped by SIGTERM or SIGINT; `-version`; `-h`; `-inspect`; `-print-config`; `-check` without errors |
-//! | 1 | conflicting flags; any failure at start or while running |
+//! | 1 | conflicting or unsafe flags; any failure at start or while running |
 //! | 2 | an unknown flag, an invalid value, or an invalid configuration file |
 
 pub mod cli;
@@ -22,6 +22,7 @@ pub mod version;
 mod config_file;
 mod inspect;
 mod protections;
+mod refusals;
 mod startup;
 
 use std::{env, ffi::OsString, io::Write as _, path::Path, process::ExitCode};
@@ -78,8 +79,7 @@ impl EarlyExit {
         if errors.is_empty() {
             return Self { text: "the configuration is valid\n".to_owned(), code: 0 };
         }
-        let lines: Vec<_> = errors.iter().map(|error| format!("fatal: {error}\n")).collect();
-        Self { text: lines.concat(), code: 1 }
+        Self { text: fatal_lines(errors), code: 1 }
     }
 
     /// Prints the text and returns the exit code.
@@ -92,6 +92,11 @@ impl EarlyExit {
         });
         ExitCode::from(self.code)
     }
+}
+
+fn fatal_lines(errors: &[String]) -> String {
+    let lines: Vec<_> = errors.iter().map(|error| format!("fatal: {error}\n")).collect();
+    lines.concat()
 }
 
 /// Turns the arguments into a configuration, or into the text to print instead of running a node.
@@ -124,12 +129,15 @@ pub fn prepare(invocation: &Invocation, sqlite_version: &str) -> Result<Config, 
     if cli.args.is_empty() {
         cli.args.extend(file.data_directory.map(OsString::from));
     }
+    cli.variables = cli::Variables::read(|name| env::var(name).ok());
+
+    let refusals = refusals::all(&cli);
     let mut config = Config::check(&cli).map_err(|problem| {
         let text = match &problem {
             ConfigError::Fatal(_) | ConfigError::Bare(_) => format!("{problem}\n"),
             ConfigError::Logged(text) => telemetry::line(program, text),
         };
-        EarlyExit { text, code: 1 }
+        EarlyExit { text: text + &fatal_lines(&refusals), code: 1 }
     })?;
     config.warnings.extend(warnings);
     if cli.file.print_config.0 {
@@ -139,6 +147,10 @@ pub fn prepare(invocation: &Invocation, sqlite_version: &str) -> Result<Config, 
     if cli.own.inspect.0 {
         return Err(inspect::report(&config.data_directory));
     }
+    if !config.only_check && !refusals.is_empty() {
+        return Err(EarlyExit { text: fatal_lines(&refusals), code: 1 });
+    }
+    config.refusals = refusals;
     Ok(config)
 }
 

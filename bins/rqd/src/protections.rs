@@ -2,9 +2,9 @@
 
 use std::{collections::HashMap, ffi::OsString};
 
-/// The flags for which an empty value means no authentication, no encryption, no backups or no
-/// downgrade.
-pub(crate) const FLAGS: [&str; 22] = [
+/// The flags for which an empty value means no authentication, no encryption, no backups, no
+/// downgrade, or an empty database.
+pub(crate) const FLAGS: [&str; 23] = [
     "auth",
     "cluster-secret-file",
     "http-cert",
@@ -21,6 +21,7 @@ pub(crate) const FLAGS: [&str; 22] = [
     "otlp-key",
     "archive",
     "restore-from",
+    "follow-archive",
     "auto-backup",
     "auto-restore",
     "cdc-config",
@@ -42,7 +43,7 @@ pub(crate) fn check_value(name: &str, value: &str) -> Result<(), String> {
 }
 
 /// Merges the values of a repeated `-encrypt-to` in a normalized command line. For other flags the last value wins, as in
-/// Go; returns a warning for each protection that this replaces, and for each one whose value is empty.
+/// Go; returns a warning for each protection that this replaces.
 ///
 /// # Errors
 /// A repetition with an empty value would turn a protection off.
@@ -72,12 +73,6 @@ pub(crate) fn merge_repeated(args: &mut [OsString]) -> Result<Vec<String>, Strin
         *arg = format!("--{name}={value}").into();
         values.insert(name, value);
     }
-    let empty = FLAGS.into_iter().filter(|name| values.get(name).is_some_and(String::is_empty));
-    warnings.extend(empty.map(|name| {
-        let effect =
-            if name == "auth" { "anonymous access is allowed" } else { "the setting is off" };
-        format!("-{name} is empty, so {effect}: check for an unset variable, or remove the flag")
-    }));
     Ok(warnings)
 }
 
@@ -90,17 +85,6 @@ mod tests {
         let mut args = goflag::normalize(line.split(' ').map(OsString::from)).unwrap();
         let warnings = merge_repeated(&mut args)?;
         Ok((goflag::parse(args).unwrap().own.encrypt_to, warnings))
-    }
-
-    #[test]
-    fn an_empty_value_is_accepted_with_a_warning() {
-        for flag in FLAGS.into_iter().filter(|flag| *flag != ENCRYPT_TO) {
-            // Two spaces enclose an empty argument.
-            for line in [format!("-{flag}= dir"), format!("-{flag}  dir")] {
-                assert!(merge(&line).unwrap().1[0].starts_with(&format!("-{flag} is empty")));
-            }
-            assert_eq!(merge(&format!("-{flag}= -{flag} a dir")).unwrap().1, [""; 0]);
-        }
     }
 
     #[test]

@@ -252,8 +252,8 @@ fn check_reports_every_broken_file_and_creates_nothing() {
     }
 
     // The tables take effect in a running node.
-    let mut node =
-        site.start("-config prod/db1/rqd.toml -join= -bootstrap-expect 0 -archive= -restore-from=");
+    home.run("sed -E '/^(archive|restore-from) /d' prod/db1/rqd.toml > prod/db1/alone.toml");
+    let mut node = site.start("-config prod/db1/alone.toml -join= -bootstrap-expect 0");
     home.retry("rqsh -c 'CREATE TABLE IF NOT EXISTS t (x); INSERT INTO t VALUES (1)'");
     eventually("a change is delivered", || node.try_wait().is_some() || !node.stdout().is_empty());
     assert!(backups.is_dir() && node.try_wait().is_none(), "{:?}", node.stderr());

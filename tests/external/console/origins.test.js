@@ -38,7 +38,8 @@ for (const allowsStudio of [false, true]) {
     await once(pages.listen(0, "127.0.0.1"), "listening");
     t.after(() => pages.closeAllConnections() ?? pages.close());
     const { port } = /** @type {import("node:net").AddressInfo} */ (pages.address());
-    const { nodes, end } = await startCluster(allowsStudio ? [`-http-allow-origin=http://studio.test:${port}`] : []);
+    const origins = allowsStudio ? [`-http-allow-origin=http://studio.test:${port}`] : [];
+    const { nodes, end } = await startCluster(["-http-allow-host=db.test", ...origins]);
     t.after(end);
     const node = `http://${nodes[0].address.replace("127.0.0.1", "db.test")}`;
 

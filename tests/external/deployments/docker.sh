@@ -71,7 +71,8 @@ single_container() {
   replace_container
   restore_and_undo rq replace_container
   docker stop rq
-  fails_with 'belongs to node id' docker run --rm -v rq-data:/rqlite/file -e NODE_ID=other "$image"
+  fails_with 'belongs to node id' docker run --rm -v rq-data:/rqlite/file -e NODE_ID=other -e RQ_ALLOW_ANONYMOUS=true "$image"
+  fails_with RQ_ALLOW_ANONYMOUS=true docker run --rm -v rq-data:/rqlite/file "$image"
 }
 
 volumes_that_root_owns() {

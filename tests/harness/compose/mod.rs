@@ -114,8 +114,9 @@ impl ComposeLab {
 
     fn start_node(&mut self, number: usize) {
         self.write(number, "users.json", USERS);
+        self.write(number, "cluster.secret", "the secret of this cluster");
         self.machines[number].start_node_with(&format!(
-            "-auth users.json -archive {}",
+            "-auth users.json -cluster-secret-file cluster.secret -archive {}",
             self.archive.path().display()
         ));
     }

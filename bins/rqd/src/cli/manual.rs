@@ -1,7 +1,7 @@
 //! The sections that follow the flags in the man page.
 
 /// Headings and their text, whose line breaks are preserved.
-pub const MAN_SECTIONS: [(&str, &str); 5] = [
+pub const MAN_SECTIONS: [(&str, &str); 6] = [
     (
         "EXAMPLES",
         "\
@@ -12,10 +12,22 @@ A node with a configuration file, such as one from rqctl init; see rqctl manual 
   rqd -config /etc/rq/rqd.toml
 
 A node that other machines can reach, with authentication:
-  rqd -node-id 1 -http-addr db1:4001 -raft-addr db1:4002 -auth users.json /var/lib/rq
+  rqd -node-id 1 -http-addr db1:4001 -raft-addr db1:4002 -auth users.json -cluster-secret-file secret /var/lib/rq
 
 A node that joins it as a user with the join permission:
-  rqd -node-id 2 -http-addr db2:4001 -raft-addr db2:4002 -join db1:4002 -join-as admin -auth users.json /var/lib/rq",
+  rqd -node-id 2 -http-addr db2:4001 -raft-addr db2:4002 -join db1:4002 -join-as admin -auth users.json -cluster-secret-file secret /var/lib/rq",
+    ),
+    (
+        "ENVIRONMENT",
+        "\
+RQ_ALLOW_OPEN_RAFT=true
+    accept and call peers with or without the cluster secret, while a cluster adopts one; see rqctl manual security
+RQ_REQUIRE_AUTH=true
+    refuse to serve a network without -auth or -http-verify-client; the container image sets this
+RQ_ALLOW_ANONYMOUS=true
+    start despite RQ_REQUIRE_AUTH, and give full access to anyone who can reach the node
+RQ_HTTP_ALLOW_HOST=NAMES
+    more names for -http-allow-host",
     ),
     (
         "FILES",

@@ -16,6 +16,9 @@ pub struct OwnFlags {
     /// The names of all flags that the command line or the configuration file sets.
     #[arg(skip)]
     pub explicit: BTreeSet<String>,
+    /// The names of those flags whose value is empty, or only white space.
+    #[arg(skip)]
+    pub empty: BTreeSet<String>,
     /// Print the state of a stopped node's data directory as JSON, then exit. Changes nothing; used by
     /// rqctl recover
     #[arg(long, value_name = "bool", default_value = "false")]
@@ -33,6 +36,10 @@ pub struct OwnFlags {
     /// it on all nodes. With -auth, the -join-as user needs the status permission
     #[arg(long, value_name = "string", default_value = "")]
     pub heartbeat_url: String,
+    /// Comma-separated host names, such as that of a local proxy, to accept in the Host header; *.NAME matches
+    /// all names below NAME. A node on loopback without -auth refuses foreign names, to prevent DNS rebinding
+    #[arg(long, value_name = "string", default_value = "")]
+    pub http_allow_host: String,
     /// File with a shared secret of at least 16 bytes, with which nodes authenticate each other; reloaded
     /// on change. Default: no secret
     #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::FilePath)]

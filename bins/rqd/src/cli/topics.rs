@@ -45,6 +45,7 @@ pub const TOPICS: &[(&str, &[&str])] = &[
             "http-verify-client",
             "http-verify-common-name",
             "http-allow-origin",
+            "http-allow-host",
         ],
     ),
     (

@@ -93,6 +93,8 @@ pub struct InternodeConfig {
     pub tls: Option<InternodeTls>,
     /// The file with the cluster secret; `None` requires no secret.
     pub secret: Option<PathBuf>,
+    /// Whether peers without the secret are accepted and called too.
+    pub is_secret_optional: bool,
     /// Whether snapshots are sent compressed.
     pub compress: bool,
 }
@@ -135,40 +137,20 @@ impl InternodeConfig {
             )?,
             tls: tls(flags)?,
             secret: given(&cli.own.cluster_secret_file).map(PathBuf::from),
+            is_secret_optional: cli.variables.allows_open_raft,
             compress: flags.compress_snap_transport.0,
         })
     }
 }
 
-/// Returns a warning for each flag that has no effect without another one.
+/// Warns about a flag that has no effect without another one.
 pub(crate) fn warnings(cli: &Cli) -> Vec<String> {
     let flags = &cli.internode;
-    let mut warnings = Vec::new();
-    if flags.node_cert.is_empty() {
-        let demands = [
-            ("node-verify-client", flags.node_verify_client.0),
-            ("node-no-verify", flags.node_no_verify.0),
-            ("node-verify-server-name", !flags.node_verify_server_name.is_empty()),
-        ];
-        for (name, _) in demands.iter().filter(|(_, is_given)| *is_given) {
-            warnings.push(format!(
-                "-{name} has no effect without -node-cert and -node-key: nodes connect without TLS"
-            ));
-        }
+    if flags.node_no_verify.0 && flags.node_cert.is_empty() {
+        let warning = "-node-no-verify has no effect without -node-cert and -node-key: nodes connect without TLS";
+        return vec![warning.to_owned()];
     }
-    let flags = &cli.cluster;
-    if flags.bootstrap_expect > 0 && flags.join.is_empty() && flags.disco_mode.is_empty() {
-        warnings.push(
-            "-bootstrap-expect has no effect without -join or -disco-mode: this node forms a cluster alone"
-                .to_owned(),
-        );
-    }
-    if flags.disco_mode.is_empty() && !flags.disco_config.is_empty() {
-        warnings.push(
-            "-disco-config has no effect without -disco-mode: discovery is disabled".to_owned(),
-        );
-    }
-    warnings
+    Vec::new()
 }
 
 /// Splits the value of `-join`. Spaces around an address are ignored.

@@ -419,7 +419,6 @@ fn join_and_bootstrap_flags_select_the_formation() {
     }
     let alone = config(&["-bootstrap-expect=3"]);
     assert_eq!(alone.cluster.forming, Forming::Alone);
-    assert!(alone.warnings[0].starts_with("-bootstrap-expect has no effect"));
     let config = config(&[
         "-join=a:1",
         "-raft-non-voter",
@@ -482,9 +481,9 @@ fn tls_among_nodes_is_all_or_nothing() {
                 .to_owned()
         )
     );
-    let without = config(&["-node-verify-client"]);
+    let without = config(&["-node-no-verify"]);
     assert!(without.internode.tls.is_none());
-    assert!(without.warnings[0].starts_with("-node-verify-client has no effect"));
+    assert!(without.warnings[0].starts_with("-node-no-verify has no effect"));
 }
 
 #[test]

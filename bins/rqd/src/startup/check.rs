@@ -1,11 +1,12 @@
-//! `-check`: reads every file that a start would read, without creating anything or using the network.
+//! `-check`: reads every file that a start would read, without leaving anything behind or using the network.
 
 use rq_backup::BackupConfig;
 use rq_cdc::Sender;
+use rq_discovery::DiscoverySource;
 use rq_otlp::{Collector, NodeIdentity};
 use rq_security::{ClusterSecret, ServerTls};
 
-use super::{backups, changes, cluster, discovery, restore};
+use super::{backups, changes, cluster, discovery, extensions, restore};
 use crate::config::{Config, Forming, HostPort};
 
 /// Returns all errors that would prevent the start of a new node, and logs the warnings.
@@ -29,11 +30,16 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
         backups::read_with(config, |text, variable| BackupConfig::check(text, variable)).map(drop),
         archive_directory(config),
         restore::read(config).map(drop),
-        discovery::read(config).map(drop),
+        // This follows all settings that open a store.
+        rq_blob::check_ssh_files(),
+        peer_discovery(config),
         change_data_capture(config),
         metrics(config),
+        extensions::check(config),
+        rq_node::check_peers_file(&config.data_directory).map_err(|error| error.to_string()),
     ];
-    checked.into_iter().filter_map(Result::err).collect()
+    let errors = checked.into_iter().filter_map(Result::err);
+    config.refusals.iter().cloned().chain(errors).collect()
 }
 
 /// Checks what can be known about the node's addresses without binding or resolving them.
@@ -123,6 +129,13 @@ fn internode(config: &Config) -> Result<(), String> {
 fn secret(config: &Config) -> Result<(), String> {
     let opened = config.internode.secret.as_deref().map(ClusterSecret::open).transpose();
     opened.map(drop).map_err(|error| format!("failed to read the cluster secret: {error}"))
+}
+
+fn peer_discovery(config: &Config) -> Result<(), String> {
+    match discovery::read(config)?.as_deref() {
+        Some(DiscoverySource::Key(key)) => key.check_files(),
+        Some(DiscoverySource::Dns(_)) | None => Ok(()),
+    }
 }
 
 fn change_data_capture(config: &Config) -> Result<(), String> {

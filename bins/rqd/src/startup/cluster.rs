@@ -57,7 +57,12 @@ pub(crate) async fn listen(config: &Config) -> Result<Internode, String> {
         None => None,
     };
     let certificates = tls.as_ref().map(|tls| Arc::clone(&tls.server));
-    let options = TcpOptions { tls, secret, connect_timeout: internode.connect_timeout };
+    let options = TcpOptions {
+        tls,
+        secret,
+        is_secret_optional: internode.is_secret_optional,
+        connect_timeout: internode.connect_timeout,
+    };
     let network = TcpNetwork::bind(&config.raft_bind.to_bind(), options)
         .await
         .map_err(|error| format!("failed to listen on {}: {error}", config.raft_bind))?;

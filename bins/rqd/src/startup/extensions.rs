@@ -16,7 +16,27 @@ use crate::config::Config;
 /// # Errors
 /// A message that says which path or extension cannot be used.
 pub(super) fn load(config: &Config) -> Result<(), String> {
-    let root = config.data_directory.join("extensions");
+    load_in(&config.data_directory.join("extensions"), config)
+}
+
+/// Like [`load`], but with a temporary directory, for `-check`.
+pub(super) fn check(config: &Config) -> Result<(), String> {
+    if config.extension_paths.is_empty() {
+        return Ok(());
+    }
+    let advice = "set TMPDIR to a directory that is writable, and not mounted with noexec";
+    let root = tempfile::tempdir()
+        .map_err(|error| format!("-extensions-path cannot be checked: {error}; {advice}"))?;
+    load_in(root.path(), config).map_err(|error| {
+        // This is how the dynamic loader reports a file system that forbids execution.
+        if error.contains("failed to map segment") {
+            return format!("-extensions-path: {error}; {advice}");
+        }
+        format!("-extensions-path: {error}")
+    })
+}
+
+fn load_in(root: &Path, config: &Config) -> Result<(), String> {
     let (directory, kept) = (root.join("rq-used"), root.join("kept"));
     let failed = |error: io::Error| format!("{}: {error}", directory.display());
     if config.extension_paths.is_empty() && !kept.exists() {

@@ -34,12 +34,14 @@ pub(crate) fn http_options(
         tls,
         users,
         allow_origin: config.http.allow_origin.clone(),
+        allowed_hosts: allowed_hosts(config),
         fail_on_infinity: config.strict_infinity,
         dropped_log_lines: crate::telemetry::dropped_lines(),
         cluster: Cluster {
             network: Some(Arc::clone(&internode.network)),
             tls: internode.tls.clone(),
             secret: config.internode.secret.is_some(),
+            is_secret_optional: config.internode.is_secret_optional,
             connect_timeout: config.internode.connect_timeout,
             reap_voters_after: config.cluster.reap_voters_after.unwrap_or_default(),
             reap_replicas_after: config.cluster.reap_replicas_after.unwrap_or_default(),
@@ -77,6 +79,16 @@ pub(crate) fn http_options(
             ..rq_http::Limits::default()
         },
     }
+}
+
+/// The host names that the operator has listed, and the node's own.
+fn allowed_hosts(config: &Config) -> Vec<String> {
+    let addresses =
+        [&config.http.bind, &config.http.advertised, &config.raft_bind, &config.raft_advertised];
+    let mut hosts = config.http.allowed_hosts.clone();
+    hosts.extend(addresses.map(|address| address.host().to_owned()));
+    hosts.push(rustix::system::uname().nodename().to_string_lossy().into_owned());
+    hosts
 }
 
 /// A limit on bytes in memory; zero means unlimited.

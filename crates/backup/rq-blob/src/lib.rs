@@ -47,6 +47,7 @@ pub use cloud::settings::{
     Provider, Secret, StoreSettings, is_mistyped_url, split_query, with_absolute_paths,
     without_foreign_files,
 };
+pub use cloud::ssh::check_ssh_files;
 pub use durability::sync_file;
 pub use error::{Error, OpenError};
 pub use local::{check_writable, create_parents};

@@ -18,6 +18,8 @@ pub enum Warning<'a> {
     OpenApi,
     /// The internode port has no authentication.
     OpenInternode,
+    /// The node has a cluster secret, but accepts peers without it.
+    SecretWaived,
     /// The user with this name has no password.
     NoPassword(&'a str),
     /// Changed certificate files were not loaded, for this reason.
@@ -36,6 +38,10 @@ impl fmt::Display for Warning<'_> {
                 f,
                 "{OPEN_ADDRESS} can impersonate a node of the cluster: neither -node-verify-client \
                  nor -cluster-secret-file is set"
+            ),
+            Self::SecretWaived => f.write_str(
+                "peers without the cluster secret are still accepted: once every node has the \
+                 secret, unset RQ_ALLOW_OPEN_RAFT and restart the nodes one at a time",
             ),
             Self::NoPassword(user) => write!(
                 f,
@@ -63,7 +69,7 @@ pub enum WarningKind {
     OpenAddress,
     /// A certificate.
     Certificate,
-    /// A user without a password, or a kind that only a later release knows.
+    /// A user without a password, a waived secret, or a kind that only a later release knows.
     #[serde(other)]
     Other,
 }
@@ -73,7 +79,7 @@ impl Warning<'_> {
     pub fn report(self) -> ReportedWarning {
         let kind = match self {
             Self::OpenApi | Self::OpenInternode => WarningKind::OpenAddress,
-            Self::NoPassword(_) => WarningKind::Other,
+            Self::SecretWaived | Self::NoPassword(_) => WarningKind::Other,
             Self::CertificateNotLoaded(_) | Self::CertificateRefused(_) => WarningKind::Certificate,
         };
         ReportedWarning { kind, text: self.to_string() }

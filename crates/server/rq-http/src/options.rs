@@ -20,6 +20,9 @@ pub struct Options {
     pub users: Arc<Users>,
     /// The value of `Access-Control-Allow-Origin` (`-http-allow-origin`); `None` leaves the header out.
     pub allow_origin: Option<String>,
+    /// The names that a request's `Host` may have on loopback without authentication, in addition to those that always
+    /// pass. A name may begin with `*.`.
+    pub allowed_hosts: Vec<String>,
     /// This node's cluster settings, shown in `/status` only.
     pub cluster: Cluster,
     /// The program's version and build information.
@@ -43,6 +46,8 @@ pub struct Cluster {
     pub tls: Option<Arc<ServerTls>>,
     /// Whether nodes authenticate each other with a shared secret.
     pub secret: bool,
+    /// Whether peers without that secret are accepted too.
+    pub is_secret_optional: bool,
     /// How long another node may take to accept a connection (`-cluster-connect-timeout`).
     pub connect_timeout: Duration,
     /// After how long without contact voters are removed (`-raft-reap-node-timeout`); zero means never.

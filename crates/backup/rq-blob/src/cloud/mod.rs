@@ -17,7 +17,7 @@ mod propfind;
 mod s3;
 pub(crate) mod settings;
 mod sftp;
-mod ssh;
+pub(crate) mod ssh;
 mod webdav;
 
 use std::{fs, sync::Arc, time::Duration};

@@ -51,6 +51,25 @@ const OPEN_FILES_MAX: [usize; 3] = [8, 4, 2];
 
 static CLIENTS: Mutex<BTreeMap<Vec<String>, Arc<SshClient>>> = Mutex::new(BTreeMap::new());
 
+/// Checks that the keys and configuration files of all SFTP stores that this process has opened can be read. Opening a
+/// store does not read them.
+///
+/// # Errors
+/// A message that names each unreadable file.
+pub fn check_ssh_files() -> Result<(), String> {
+    let mut problems = Vec::new();
+    for arguments in lock(&CLIENTS).keys() {
+        for pair in arguments.windows(2).filter(|pair| pair[0] == "-F" || pair[0] == "-i") {
+            let path = &pair[1];
+            let is_interpreted_by_ssh = path == "none" || path.contains(['~', '%', '$']);
+            if !is_interpreted_by_ssh && let Err(error) = std::fs::File::open(path) {
+                problems.push(format!("the SSH file {path} cannot be read: {error}"));
+            }
+        }
+    }
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }
+}
+
 /// Connects to one server on demand.
 #[derive(Debug)]
 pub(super) struct SshClient {

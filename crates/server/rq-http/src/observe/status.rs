@@ -362,6 +362,8 @@ fn internode_warnings(cluster: &Cluster) -> Vec<ReportedWarning> {
         |tls: &Arc<ServerTls>| matches!(tls.options().clients, ClientCertificates::Required { .. });
     if is_open && !cluster.secret && !cluster.tls.as_ref().is_some_and(verifies_clients) {
         vec![Warning::OpenInternode.report()]
+    } else if cluster.secret && cluster.is_secret_optional {
+        vec![Warning::SecretWaived.report()]
     } else {
         Vec::new()
     }

@@ -8,6 +8,7 @@ pub(crate) mod body;
 pub(crate) mod connection;
 pub(crate) mod error;
 pub(crate) mod exchange;
+mod host;
 mod origin;
 pub(crate) mod outgoing;
 mod relay;

@@ -10,6 +10,8 @@
 //! 8. A request with SQL waits briefly if the node is still opening.
 //! 9. The handler reads the body and runs, or the request is relayed to the member that its path names.
 //!
+//! Before these, a request for a foreign host name is refused; see `host`.
+//!
 //! Never change this order: clients rely on it.
 
 use std::{
@@ -48,7 +50,7 @@ use crate::{
         attribution,
         authorize::{self, Refusal},
         body::{self, BodyError, BodyReservation, RequestBody},
-        error, origin,
+        error, host, origin,
         relay::{self, Recipient},
         respond::{CommonHeaders, Reply},
         routes::{self, Endpoint, Route},
@@ -189,6 +191,13 @@ impl Service {
         activity: Option<&Activity>,
         query: &str,
     ) -> Reply {
+        // Only the node that the client has connected to checks the host, so this precedes the relay.
+        if let Some(message) = host::refusal(head, &self.options, self.local_addr.ip()) {
+            let reply = error::not_done(StatusCode::FORBIDDEN, Code::InvalidRequest, &message);
+            let route = routes::find(head.uri.path());
+            let is_hrana = route.is_some_and(|route| route.endpoint.is_hrana());
+            return if is_hrana { hrana::as_json(reply) } else { reply };
+        }
         if head.uri.path().starts_with(rq_api::paths::RELAY) {
             return Box::pin(relay::handle(self, head, body, activity, query)).await;
         }

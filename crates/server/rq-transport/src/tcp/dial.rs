@@ -17,6 +17,7 @@ use futures_util::{
     FutureExt as _, StreamExt as _, TryFutureExt as _, future::BoxFuture, stream::FuturesUnordered,
 };
 use rq_resolver::guess::{self, Occupant};
+use rq_security::ClusterSecret;
 use rq_text::peer::{PeerError, PeerErrorKind, PeerFailure};
 use thiserror::Error;
 use tokio::{
@@ -27,7 +28,7 @@ use tokio::{
 use super::{
     PeerSocket, Shared,
     frame::{Frame, FrameLimits, FrameReader, Kind, Outgoing, Side},
-    handshake::{self, HandshakeError},
+    handshake::{self, HandshakeError, Verdict},
     limits::{
         ADDRESS_HEAD_START, ADDRESSES_MAX, BACKOFF_MAX, CONNECT_ROUND_TRIPS, TCP_USER_TIMEOUT,
         URGENT_CONNECT_TIMEOUT,
@@ -281,11 +282,29 @@ async fn check_release(shared: &Shared, host: &str, address: SocketAddr) -> Resu
 }
 
 /// Connects and runs the handshakes. Also returns the peer's protocol version.
+///
+/// If the cluster secret is optional and the peer has none, connects again without it.
 async fn open(
     shared: &Shared,
     host: &str,
     addresses: Vec<SocketAddr>,
     lane: Lane,
+) -> Result<(Dialled, u16), DialError> {
+    let secret = shared.options.secret.as_deref();
+    match open_with_secret(shared, host, addresses.clone(), lane, secret).await {
+        Err(DialError::Greet(HandshakeError::Refused(Verdict::SecretUnexpected)))
+            if shared.options.is_secret_optional => {}
+        result => return result,
+    }
+    open_with_secret(shared, host, addresses, lane, None).await
+}
+
+async fn open_with_secret(
+    shared: &Shared,
+    host: &str,
+    addresses: Vec<SocketAddr>,
+    lane: Lane,
+    secret: Option<&ClusterSecret>,
 ) -> Result<(Dialled, u16), DialError> {
     let limit = time_limit(shared, lane);
     let began = Instant::now();
@@ -297,7 +316,7 @@ async fn open(
     // The handshakes take several round trips, so a distant peer needs more time.
     let limit = limit.max(round_trip * CONNECT_ROUND_TRIPS).min(shared.options.connect_timeout);
     let handshakes = async {
-        let secrets = shared.options.secret.as_ref().map(|secret| secret.keys());
+        let secrets = secret.map(ClusterSecret::keys);
         let (mut stream, binding) = tls::connect(shared.options.tls.as_ref(), socket, host).await?;
         let version = handshake::initiate(&mut stream, lane, secrets.as_ref(), &binding).await?;
         Ok(((stream, address), version))
@@ -407,7 +426,7 @@ mod tests {
         for (error, kind) in [
             (refused, PeerErrorKind::ConnectionRefused),
             (HandshakeError::Tls.into(), PeerErrorKind::Tls),
-            (HandshakeError::Refused(handshake::Verdict::TlsRequired).into(), PeerErrorKind::Tls),
+            (HandshakeError::Refused(Verdict::TlsRequired).into(), PeerErrorKind::Tls),
             (TlsError::Closed.into(), PeerErrorKind::Tls),
             (TlsError::Plain.into(), PeerErrorKind::Tls),
             (TlsError::Certificate(CertificateError::UnknownIssuer).into(), PeerErrorKind::Tls),

@@ -12,6 +12,9 @@
 //! gets nothing to test guesses of the secret against. While the secret is being rotated, the client sends proofs for
 //! both.
 //!
+//! A server whose secret is optional treats a client without a secret as if it had none itself. A client whose secret is
+//! optional connects again without it, if the server has none. So neither needs any support from its peer.
+//!
 //! A connection that does not start with the magic bytes gets no response.
 
 use std::{fmt, io};
@@ -390,6 +393,7 @@ fn encode_proofs(proofs: &[Proof]) -> io::Result<[u8; PROOFS_BYTES]> {
 pub(crate) async fn receive<S, P>(
     stream: &mut S,
     secrets: Option<&SecretKeys>,
+    is_secret_optional: bool,
     binding: &[u8],
     admit: impl FnOnce(Lane) -> Option<P>,
 ) -> Result<(Lane, P), Rejection>
@@ -403,6 +407,7 @@ where
         (true, None) => return refuse(stream, Verdict::Lane, secrets).await,
         (true, Some(lane)) => lane,
     };
+    let secrets = if is_secret_optional && !hello.has_secret { None } else { secrets };
     let Some(keys) = secrets else {
         if hello.has_secret {
             return refuse(stream, Verdict::SecretUnexpected, secrets).await;

@@ -11,6 +11,9 @@ pub struct TcpOptions {
     pub tls: Option<TcpTls>,
     /// The cluster secret that both sides must know. With `None`, peers that have a secret are rejected.
     pub secret: Option<Arc<ClusterSecret>>,
+    /// Whether a node with a secret also accepts and calls peers that have none, so that a running cluster can adopt
+    /// it. A peer with another secret is still rejected.
+    pub is_secret_optional: bool,
     /// The timeout for name resolution, and that for TCP, TLS and the handshake. On all lanes except bulk it is capped at
     /// two seconds or six round trips, whichever is longer.
     pub connect_timeout: Duration,
@@ -41,6 +44,11 @@ impl TcpOptions {
 
 impl Default for TcpOptions {
     fn default() -> Self {
-        Self { tls: None, secret: None, connect_timeout: Duration::from_secs(30) }
+        Self {
+            tls: None,
+            secret: None,
+            is_secret_optional: false,
+            connect_timeout: Duration::from_secs(30),
+        }
     }
 }

@@ -186,6 +186,13 @@ fn rejected(shared: &Shared, peer: SocketAddr, rejection: &Rejection) {
     match rejection {
         Rejection::ForeignProtocol(_) => shared.counters.foreign.add(1),
         Rejection::Refused(handshake::Verdict::Busy) => shared.counters.rejected.add(1),
+        // The cluster is adopting a secret, so the peer will connect again without it.
+        Rejection::Refused(handshake::Verdict::SecretUnexpected)
+            if shared.options.is_secret_optional =>
+        {
+            tracing::debug!(component = "mux", "{peer}: {rejection}");
+            return;
+        }
         Rejection::Refused(_) | Rejection::Tls(_) => {}
         // Port probes, such as health checks, are too frequent for a warning.
         Rejection::Gone => {
@@ -205,7 +212,8 @@ async fn accept_handshake(
     let secrets = shared.options.secret.as_ref().map(|secret| secret.keys());
     let (mut stream, binding) = tls::accept(shared.options.tls.as_ref(), socket).await?;
     let admit = |lane| ConnectionSlot::take(shared, lane).inspect(|_| admitted());
-    match handshake::receive(&mut stream, secrets.as_ref(), &binding, admit).await {
+    let is_optional = shared.options.is_secret_optional;
+    match handshake::receive(&mut stream, secrets.as_ref(), is_optional, &binding, admit).await {
         Ok((_, slot)) => Ok((stream, slot)),
         Err(rejection) => {
             if matches!(rejection, Rejection::Refused(_)) {

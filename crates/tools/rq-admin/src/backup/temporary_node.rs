@@ -115,6 +115,8 @@ impl TemporaryNode {
         command.args(["-http-addr", &http, "-raft-addr", &raft]).args(flags);
         command.arg("-auth").arg(users).arg("-cluster-secret-file").arg(secret);
         command.arg(folder.path().join(DATA_DIRECTORY));
+        // With this variable, the secret would not keep other local users out.
+        command.env_remove("RQ_ALLOW_OPEN_RAFT");
         if let Some(bytes) = memory_bytes {
             command.env("RQ_LEADER_MEMORY_BYTES", bytes.to_string());
         }

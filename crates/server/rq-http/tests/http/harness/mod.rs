@@ -129,6 +129,7 @@ pub(crate) fn options() -> Options {
         tls: None,
         users: Arc::new(Users::unrestricted()),
         allow_origin: None,
+        allowed_hosts: vec!["x".to_owned()],
         cluster: rq_http::Cluster::default(),
         build: Build {
             api_version: "v10.2.7".to_owned(),

@@ -123,7 +123,7 @@ async fn an_unresponsive_peer_is_disconnected_before_the_call_times_out() {
     let to = listener.local_addr().unwrap();
     let mute = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
-        handshake::receive(&mut stream, None, &[], |_| Some(())).await.unwrap();
+        handshake::receive(&mut stream, None, false, &[], |_| Some(())).await.unwrap();
         let mut heard = Vec::new();
         drop(stream.read_to_end(&mut heard).await);
         heard

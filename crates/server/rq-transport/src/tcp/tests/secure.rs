@@ -324,6 +324,35 @@ async fn a_secret_mismatch_is_rejected_and_explained_on_both_sides() {
 }
 
 #[tokio::test]
+async fn an_optional_secret_connects_to_peers_with_the_same_secret_or_none() {
+    let files = Files::new();
+    files.issue(&authority(), "node", 2100);
+    files.write("right", "the secret of this cluster");
+    files.write("wrong", "the secret of another one");
+    let optional = |options| TcpOptions { is_secret_optional: true, ..options };
+    for mode in [Mode::Plain, Mode::Tls] {
+        let none = files.options(mode);
+        let right = with_secret(none.clone(), &files, "right");
+        let wrong = with_secret(none.clone(), &files, "wrong");
+        let rows = [
+            (optional(right.clone()), none.clone(), true),
+            (optional(right.clone()), optional(none.clone()), true),
+            (optional(right.clone()), optional(right.clone()), true),
+            (optional(right.clone()), right.clone(), true),
+            (optional(right.clone()), optional(wrong), false),
+            (optional(none.clone()), none.clone(), true),
+            (optional(none), right, false),
+        ];
+        for (row, (first, second, connects)) in rows.iter().enumerate() {
+            for (server, client) in [(first, second), (second, first)] {
+                let (server, _) = node(server.clone()).await;
+                assert_eq!(try_call(&server, client).await.is_ok(), *connects, "{mode:?} {row}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
 async fn tier2_a_new_secret_is_rolled_out_node_by_node_without_a_gap() {
     let (first, second) = (Files::new(), Files::new());
     for files in [&first, &second] {
@@ -366,7 +395,7 @@ async fn proofs_cannot_be_relayed_or_reflected() {
     let (mut near, mut far) = tokio::io::duplex(1000);
     let (connect_as_node, received) = tokio::join!(
         handshake::initiate(&mut near, Lane::Control, Some(&keys), b"one session"),
-        handshake::receive(&mut far, Some(&keys), b"another session", |_| Some(())),
+        handshake::receive(&mut far, Some(&keys), false, b"another session", |_| Some(())),
     );
     assert!(
         matches!(connect_as_node, Err(HandshakeError::Refused(Verdict::SecretWrong))),
