@@ -117,9 +117,9 @@ fn run() {
         node.set_variable(WAIVER, "true");
     });
     site.roll(rolls[1], add_secret);
-    site.desk.expect("! rqctl status", 0, &format!("unset {WAIVER}"));
+    site.desk.expect("rqctl status", 8, &format!("unset {WAIVER}"));
     site.roll(rolls[2], |node| node.set_variable(WAIVER, ""));
-    wait_until("all is well", || site.desk.run("rqctl status").0 == 0);
+    wait_until("all is well", || site.desk.ok("rqctl status").contains("All is well"));
 
     let stranger = format!("rqd -join-attempts 1 -join {} stranger", site.nodes[0].raft_addr());
     site.desk.expect(&stranger, 1, "it requires a cluster secret");

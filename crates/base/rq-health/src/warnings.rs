@@ -69,7 +69,9 @@ pub enum WarningKind {
     OpenAddress,
     /// A certificate.
     Certificate,
-    /// A user without a password, a waived secret, or a kind that only a later release knows.
+    /// A cluster secret that peers need not have.
+    SecretWaived,
+    /// A user without a password, or a kind that only a later release knows.
     #[serde(other)]
     Other,
 }
@@ -79,7 +81,8 @@ impl Warning<'_> {
     pub fn report(self) -> ReportedWarning {
         let kind = match self {
             Self::OpenApi | Self::OpenInternode => WarningKind::OpenAddress,
-            Self::SecretWaived | Self::NoPassword(_) => WarningKind::Other,
+            Self::SecretWaived => WarningKind::SecretWaived,
+            Self::NoPassword(_) => WarningKind::Other,
             Self::CertificateNotLoaded(_) | Self::CertificateRefused(_) => WarningKind::Certificate,
         };
         ReportedWarning { kind, text: self.to_string() }
@@ -117,7 +120,9 @@ impl ReportedWarning {
     pub fn check(&self) -> Check {
         match self.kind {
             WarningKind::Certificate => Check::Certificates,
-            WarningKind::OpenAddress | WarningKind::Other => Check::Auth,
+            WarningKind::OpenAddress | WarningKind::SecretWaived | WarningKind::Other => {
+                Check::Auth
+            }
         }
     }
 }

@@ -10,6 +10,7 @@ use rq_health::{
     applications::{self, ApplicationStatus},
     latency,
     mounts::{self, Mount},
+    warnings::WarningKind,
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -90,7 +91,7 @@ async fn request_verdict(client: &Client, cluster: &Cluster) -> Option<Verdict> 
     (verdict.leader.as_ref() == cluster.leader().map(|leader| &leader.node.id)).then_some(verdict)
 }
 
-/// Prints the status once, then fails if there is no leader.
+/// Prints the status once, then fails if there is no leader, or if a cluster secret is waived.
 async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     let (cluster, verdict) = collect(client).await?;
     if cluster.leader().is_none()
@@ -101,7 +102,17 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     context.print(&context.with_profile_reminder(report(&cluster, &verdict)))?;
     match verdict.problems.into_iter().next() {
         Some(worst) if cluster.leader().is_none() => Err(Failure::new(Exit::NotReady, worst.what)),
-        _ => Ok(()),
+        _ => require_enforced_secret(&cluster),
+    }
+}
+
+/// Fails while the adoption of a cluster secret is unfinished, because the Raft port then only seems protected.
+fn require_enforced_secret(cluster: &Cluster) -> Result<(), Failure> {
+    let states = cluster.members.iter().flat_map(|member| &member.state);
+    let mut warnings = states.flat_map(|state| &state.warnings);
+    match warnings.find(|warning| warning.kind == WarningKind::SecretWaived) {
+        Some(warning) => Err(Failure::new(Exit::Invalid, warning.text.clone())),
+        None => Ok(()),
     }
 }
 
