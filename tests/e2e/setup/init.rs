@@ -209,12 +209,13 @@ fn a_node_joins_only_with_a_certificate(site: &mut Site) {
     site.home.run(
         "rqctl tls create-ca --dir other && rqctl tls issue 127.0.0.4 --name node --dir other",
     );
+    site.home
+        .run("sed -E '/^node-(cert|key|ca-cert|verify)/d' prod/db4/rqd.toml > prod/db4/plain.toml");
     for flags in [
-        "-node-cert= -node-key= -node-ca-cert=",
-        "-node-cert other/node.pem -node-key other/node.key",
+        "-config prod/db4/plain.toml",
+        "-config prod/db4/rqd.toml -node-cert other/node.pem -node-key other/node.key",
     ] {
-        let mut node =
-            site.start(&format!("-config prod/db4/rqd.toml -join-attempts 1 {flags} refused"));
+        let mut node = site.start(&format!("-join-attempts 1 {flags} refused"));
         let (status, log) = (node.wait(TIMEOUT), node.stderr().join("\n"));
         assert!(status.code() == Some(1) && log.contains("failed to join cluster"), "{log}");
         assert_eq!(site.home.run("rqctl node list -o name"), "db1\ndb2\ndb3");
