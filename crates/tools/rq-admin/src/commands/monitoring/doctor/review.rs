@@ -218,7 +218,7 @@ fn encryption(reports: &Reports<'_>) -> Vec<Problem> {
     );
     let anonymous = Problem::new(
         "anybody who can reach the Raft port can impersonate a node",
-        "set -node-verify-client or -cluster-secret-file",
+        "set -node-verify-client, or adopt -cluster-secret-file in three restarts: rqctl manual security",
     );
     let has_peers = reports.0.len() > 1;
     let verifies = |state: &MemberStatus| {
