@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 
-use http::{header::HOST, request::Parts};
+use http::{HeaderValue, header::HOST, request::Parts};
 
 use crate::options::Options;
 
@@ -20,7 +20,7 @@ pub(super) fn refusal(head: &Parts, options: &Options, listener: IpAddr) -> Opti
 
     // HTTP/2 has the host in the URI.
     let in_uri = head.uri.authority().map(|authority| authority.as_str().as_bytes());
-    let in_headers = head.headers.get_all(HOST).into_iter().map(|value| value.as_bytes());
+    let in_headers = head.headers.get_all(HOST).into_iter().map(HeaderValue::as_bytes);
     in_headers.chain(in_uri).find_map(|authority| {
         let authority = String::from_utf8_lossy(authority);
         let host = without_port(&authority);
