@@ -9,10 +9,10 @@ use tokio::time::{Instant, sleep};
 
 use super::transactions::{BUSY, BUSY_SNAPSHOT, Client, three_nodes};
 use crate::{
-    BeginOption, ClientScope, Environment, Formation, Level, Node, SessionError,
+    ClientScope, Level, Node, SessionError,
     testing::simulator::{
-        cluster::{Cluster, address, count, join},
-        node::{done, simulated, wait_ready},
+        cluster::{address, count},
+        node::done,
     },
 };
 

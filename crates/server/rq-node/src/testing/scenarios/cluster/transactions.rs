@@ -7,11 +7,11 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    Caller, Error, Formation, Level, Node, Options, Route, Session, SessionError, SessionState,
+    Caller, Formation, Level, Node, Options, Route, Session, SessionError, SessionState,
     StatementOutput, TransactionState,
     testing::simulator::{
         cluster::{Cluster, Member, address, count, insert, join, route, simulated_node},
-        node::{done, simulated, wait_ready},
+        node::{done, wait_ready},
         threads::use_threads,
     },
 };

@@ -8,11 +8,7 @@ use crate::{
     CancelError, Error, Level, Session,
     control::cancelling,
     testing::simulator::{
-        schedules::{
-            appends,
-            script::{of_three_with, seconds},
-            story::Story,
-        },
+        schedules::{appends, script::seconds, story::Story},
         world::Fate,
     },
 };
