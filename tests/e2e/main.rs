@@ -23,6 +23,9 @@ mod released_phrases;
 /// SQL behaves as in plain SQLite; the cases are in `like_sqlite/`.
 mod like_sqlite;
 
+/// The time zone of the date functions.
+mod local_time;
+
 /// Backups, loads and boots.
 mod data_in_out;
 

@@ -343,7 +343,12 @@ async fn open_store(
     set_aside: &SetAsideData,
 ) -> Result<Node, String> {
     let failed = |error: &dyn std::fmt::Display| format!("failed to open store: {error}");
-    let environment = || Environment { network: Arc::clone(network) as _, ..Environment::real() };
+    let zone = options::machine_zone().map_err(|error| failed(&error))?;
+    let environment = || Environment {
+        network: Arc::clone(network) as _,
+        zone: zone.clone(),
+        ..Environment::real()
+    };
     let mut opened = Node::open(options::node_options(config, users), environment()).await;
     if let Err(error) = &opened
         && error.is_rebuilt()

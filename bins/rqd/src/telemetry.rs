@@ -85,8 +85,7 @@ const RAFT_FALSE_ALARMS: [&str; 5] = [
     "openraft::storage::callback",
 ];
 
-/// Installs the process's logger. Reads the time zone once, before `TZ` is changed for SQLite. A second call has no
-/// effect.
+/// Installs the process's logger. A second call has no effect.
 ///
 /// # Errors
 /// The thread that writes the lines cannot be started.

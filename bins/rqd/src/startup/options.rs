@@ -188,3 +188,12 @@ fn node_limits(config: &Config) -> rq_node::Limits {
         wal_bytes_max: limits.wal_bytes.unwrap_or(u64::MAX),
     }
 }
+
+/// The time zone that this node proposes for SQL. `rqctl rehearse` gives its temporary node the
+/// zone of the real cluster in `RQ_LEADER_ZONE`.
+pub(super) fn machine_zone() -> Result<rq_node::Zone, String> {
+    match std::env::var("RQ_LEADER_ZONE") {
+        Ok(text) => text.parse().map_err(|error| format!("RQ_LEADER_ZONE: {error}")),
+        Err(_) => Ok(rq_node::Zone::of_machine()),
+    }
+}

@@ -11,7 +11,7 @@ use crate::{
     cluster::{Cluster, Member, Votes},
     drains,
     history::{History, LogPosition},
-    jobs, latency, links, mounts, releases, remedies, settings, unreachable,
+    jobs, latency, links, local_time, mounts, releases, remedies, settings, unreachable,
 };
 
 /// How many entries a member may lag before that is reported. Some lag is normal under load.
@@ -62,6 +62,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     }
     problems.extend(without_archive(cluster).map(|it| it.rated(Check::Backups, Severity::Warning)));
     problems.extend(settings::differences(cluster));
+    problems.extend(local_time::problem(cluster));
     problems.extend(certificates::problems(cluster));
     if cluster.votes(None).voters == 2 {
         problems.push(

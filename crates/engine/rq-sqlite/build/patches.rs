@@ -65,6 +65,8 @@ const PROLOGUES: &[(&str, &str)] = &[
 
 /// Texts that are replaced to correct SQLite for replication.
 const CORRECTIONS: &[(&str, &str)] = &[
+    // Local time is that of the cluster, not of the machine.
+    ("if( osLocaltime(&t, &sLocal) ){", "if( rq_local_time(pCtx, t, &sLocal) ){"),
     // The authorizer judges a PRAGMA by the lowest byte of its number (`pragma::is_true`), so SQLite must do the same.
     ("return sqlite3Atoi(z)!=0;", "return (u8)sqlite3Atoi(z);"),
     // FTS5 cannot compile one of its own statements, because of a foreign key for instance. The file is intact.

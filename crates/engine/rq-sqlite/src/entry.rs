@@ -13,6 +13,7 @@ use rusqlite::ffi;
 
 use crate::{
     ids::{IdFloor, IdRange},
+    local_time::Zone,
     page_commit::PageCommit,
     shrink_step::ShrinkStep,
 };
@@ -132,6 +133,8 @@ pub enum Operation<'a> {
     Pages(&'a PageCommit),
     /// Replaces the state of the mounts, unless its version is not the next one.
     Mounts(&'a MountState),
+    /// Sets the time zone for the entries that follow, and for reads. Needs rules 11.
+    Zone(&'a Zone),
     /// Reverts earlier writes.
     Undo(&'a UndoEntry),
 }

@@ -110,6 +110,7 @@ mod large_blocks;
 mod large_writes;
 mod library;
 mod limits;
+mod local_time;
 mod memory;
 #[cfg(test)]
 mod message_tests;
@@ -189,6 +190,7 @@ pub use ids::{IdFloor, IdRange, reservations::IdReservations};
 pub use large_blocks::ReleasingAllocator;
 pub use large_writes::{available_to_reads, set_large_write_bytes};
 pub use limits::LONGEST_TEXT;
+pub use local_time::{LocalTime, MalformedZone, Zone};
 pub use memory::{DEFAULT_MEMORY, limit_reads};
 pub use options::{
     DEFAULT_READ_TEMPORARY_BYTES, DEFAULT_READERS_MAX, DEFAULT_SNAPSHOTS_MAX, Options,

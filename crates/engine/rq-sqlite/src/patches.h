@@ -60,6 +60,9 @@ static inline int rq_must_stop(void){
   return rq_meter.has_stopped = 1;
 }
 
+struct sqlite3_context;
+static int rq_local_time(struct sqlite3_context *context, long long seconds, void *fields);
+
 struct WhereLoopBuilder;
 static int rq_authorize_scan(struct WhereLoopBuilder *builder);
 

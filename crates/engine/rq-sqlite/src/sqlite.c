@@ -20,6 +20,16 @@ static int rq_authorize_scan(WhereLoopBuilder *builder){
   return sqlite3AuthCheck(builder->pWInfo->pParse, RQ_SCAN, table->u.vtab.azArg[0], table->zName, 0);
 }
 
+/* Converts a time to the zone that `local_time.rs` has attached to the connection, or else to that of the machine. */
+static int rq_local_time(sqlite3_context *context, long long seconds, void *fields){
+  const struct RqLocalTime { long long (*offset_at)(const void*, long long); } *zone =
+    sqlite3_get_clientdata(sqlite3_context_db_handle(context), "rq_local_time");
+  time_t time = seconds;
+  if( zone==0 ) return osLocaltime(&time, fields);
+  time += zone->offset_at(zone, seconds);
+  return gmtime_r(&time, fields)==0;
+}
+
 /* Renames a table in the schema as rules 1 to 4 do. The order of the changes decides the layout of the pages. */
 static void rq_rename_in_two_passes(Parse *parse, int database, const char *from, const char *to){
   const char *schema = parse->db->aDb[database].zDbSName;

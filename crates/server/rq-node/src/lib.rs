@@ -105,6 +105,7 @@ pub use control::cluster::formation::{Directory, Formation, Lookup};
 pub use control::cluster::inspection::{DirectoryContents, NextEntry};
 pub use control::cluster::latency::LatencyWarning;
 pub use control::cluster::recovery::{RecoveryBase, check_peers_file, recovery_bases};
+pub use control::local_time::LocalTimeStatus;
 pub use replication::raft::latency::Latency;
 pub use replication::rpc::forward::Route;
 pub use replication::rpc::relay::{RelayStep, RelayedChunk, RelayedRequest};
@@ -113,8 +114,8 @@ pub use rq_compression::Compression;
 pub use rq_mount_protocol::{ApplicationState, ApplicationStatus, MissingWrites};
 pub use rq_sqlite::{
     AdoptError, Budget, ChangedPage, Counters, ExtensionError, LONGEST_TEXT, PageReaderHandle,
-    PageSet, ReleasingAllocator, ScriptError, SessionState, TimedOutcome, check_file, extensions,
-    missing_in_schema, run_script, sqlite_version, use_extensions,
+    PageSet, ReleasingAllocator, ScriptError, SessionState, TimedOutcome, Zone, check_file,
+    extensions, missing_in_schema, run_script, sqlite_version, use_extensions,
 };
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;

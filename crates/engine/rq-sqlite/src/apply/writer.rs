@@ -43,6 +43,7 @@ use crate::{
     file::skips::Skips,
     file::state::{State, StoredState},
     ids::{generator::IdGenerator, reservations::IdReservations},
+    local_time::Zone,
     memory,
     meter::Meter,
     options::Options,
@@ -158,6 +159,8 @@ impl Writer {
             connection,
         } = parts;
         readers.id_reservations().clear();
+        readers.local_time().set_zone(stored.zone);
+        readers.local_time().attach(&connection)?;
         let mut session = WriterConnection::new(
             connection,
             entry_context,
@@ -335,6 +338,7 @@ impl Writer {
             Operation::Group(members) => self.apply_group(entry, members),
             Operation::Pages(commit) => self.apply_pages(entry, commit),
             Operation::Mounts(mounts) => self.apply_mounts(entry, mounts),
+            Operation::Zone(zone) => self.apply_zone(entry, zone),
             Operation::Undo(undo) => self.apply_undo(entry, undo),
         }?;
         // These entries can use reserved IDs without notice.
@@ -353,7 +357,10 @@ impl Writer {
         }
         self.record_writes(entry);
         let may_change_data = match entry.operation {
-            Operation::Blank | Operation::Membership(_) | Operation::Mounts(_) => false,
+            Operation::Blank
+            | Operation::Membership(_)
+            | Operation::Mounts(_)
+            | Operation::Zone(_) => false,
             Operation::Pages(PageCommit { base, .. })
             | Operation::Undo(UndoEntry { base, .. })
             | Operation::Transaction(EntryTransaction { base, .. }) => *base == self.base(),
@@ -380,6 +387,8 @@ impl Writer {
         }
         match entry.operation {
             Operation::Blank | Operation::Membership(_) | Operation::Mounts(_) => return,
+            // Any query can have another result in the new zone.
+            Operation::Zone(_) => self.session.tree_versions.record_unknown_write(),
             // A step changes no row. If it has moved roots, it has recorded a change of the schema.
             Operation::Maintenance(Maintenance::Shrink(_)) => {}
             Operation::Batch(_) | Operation::Transaction(_) | Operation::Group(_) => {
@@ -466,6 +475,14 @@ impl Writer {
         let failed = |error| ApplyError::Local(local_error("recording the mounts", &error));
         self.metadata.replace_mounts(entry.id, mounts).map_err(failed)?;
         self.apply_membership(entry, None)?;
+        Ok(Applied { requests: vec![RequestOutcome::default()] })
+    }
+
+    fn apply_zone(&mut self, entry: &Entry<'_>, zone: &Zone) -> Result<Applied, ApplyError> {
+        let failed = |error| ApplyError::Local(local_error("recording the time zone", &error));
+        self.metadata.replace_zone(entry.id, zone).map_err(failed)?;
+        self.apply_membership(entry, None)?;
+        self.readers.local_time().set_zone(zone.clone());
         Ok(Applied { requests: vec![RequestOutcome::default()] })
     }
 

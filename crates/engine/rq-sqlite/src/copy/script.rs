@@ -3,7 +3,7 @@
 //! The script is read in chunks, so it takes only as much memory as its longest statement. Nothing is synced or rolled
 //! back: discard a file on which a script has failed. Removing the file interrupts a running statement.
 
-use std::{io::Read, path::Path, sync::Mutex};
+use std::{io::Read, path::Path, sync::Arc, sync::Mutex};
 
 use rq_sql::{
     classify::{Kind, kind},
@@ -30,6 +30,7 @@ use crate::{
     hooks,
     library::prepare_library,
     limits::{LONGEST_TEXT, LONGEST_VALUE},
+    local_time::LocalTime,
     memory::{self, Account, Charge, DEFAULT_MEMORY},
 };
 
@@ -112,11 +113,11 @@ pub fn run_script(
     foreign_keys: bool,
     text: &mut dyn Read,
 ) -> Result<(), ScriptError> {
-    run_and_clean_up(database, foreign_keys, text, LONGEST_STATEMENT)
+    run_and_clean_up(database, foreign_keys, text, LONGEST_STATEMENT, None)
 }
 
 /// Like [`run_script`], but a statement fails if the scripts and reads of this process would hold
-/// more than `memory` bytes together; 0 means the default.
+/// more than `memory` bytes together; 0 means the default. The date functions use `local_time`.
 ///
 /// # Errors
 /// See [`ScriptError`].
@@ -125,12 +126,19 @@ pub fn run_script_within(
     foreign_keys: bool,
     text: &mut dyn Read,
     memory: u64,
+    local_time: &Arc<LocalTime>,
 ) -> Result<(), ScriptError> {
     let max_bytes = if memory == 0 { DEFAULT_MEMORY } else { memory };
     // SQLite holds a long literal four times.
     let longest = usize::try_from(max_bytes / 4).unwrap_or(LONGEST_STATEMENT) + CHUNK_BYTES;
     let account = Account::open(Charge::HeldUpTo { max_bytes });
-    let result = run_and_clean_up(database, foreign_keys, text, longest.min(LONGEST_STATEMENT));
+    let result = run_and_clean_up(
+        database,
+        foreign_keys,
+        text,
+        longest.min(LONGEST_STATEMENT),
+        Some(local_time),
+    );
     drop(account);
     memory::trim_heap();
     result
@@ -141,8 +149,9 @@ fn run_and_clean_up(
     foreign_keys: bool,
     text: &mut dyn Read,
     longest_statement: usize,
+    local_time: Option<&Arc<LocalTime>>,
 ) -> Result<(), ScriptError> {
-    let result = run_all(database, foreign_keys, text, longest_statement);
+    let result = run_all(database, foreign_keys, text, longest_statement, local_time);
     let mut journal = database.as_os_str().to_owned();
     journal.push("-journal");
     drop(std::fs::remove_file(journal));
@@ -154,9 +163,13 @@ fn run_all(
     foreign_keys: bool,
     text: &mut dyn Read,
     longest_statement: usize,
+    local_time: Option<&Arc<LocalTime>>,
 ) -> Result<(), ScriptError> {
     let mut long_statement_permit = None;
     let connection = open(database, foreign_keys)?;
+    if let Some(local_time) = local_time {
+        local_time.attach(&connection).map_err(|error| ScriptError::Read(error.message))?;
+    }
     let mut position =
         ScriptPosition { lines: 0, is_rolled_back: false, keys: PostponedKeys::new(foreign_keys) };
     let (mut splitter, mut rest) = (Splitter::new(), Vec::new());

@@ -1,10 +1,10 @@
-//! The metadata file, which holds what does not fit into the database's header: term, membership and rules.
+//! The metadata file, which holds what does not fit into the database's header: term, membership, rules and zone.
 //!
 //! The header holds the index of the last applied entry (`header`). The term, membership and rules that belong to it
 //! are in this file, which is always replaced as a whole:
 //!
-//! - It is written *before* the first entry of another term, membership or set of rules is applied. So it covers every
-//!   entry that the database may hold after a crash, and usually some that it does not hold.
+//! - It is written *before* the first entry of another term, membership, zone or set of rules is applied. So it covers
+//!   every entry that the database may hold after a crash, and usually some that it does not hold.
 //! - Records older than the durable part of the database are dropped.
 //!
 //! The metadata also holds the file ID, which distinguishes the database from another cluster's. A load changes that
@@ -33,6 +33,7 @@ use crate::{
     error::OpenError,
     file::skips::Skips,
     file::state::{MaintenanceTimes, StoredState},
+    local_time::{LocalTime, Zone},
     rules::{NEWEST_RULES, OLDEST_RULES},
 };
 
@@ -76,6 +77,8 @@ impl SmallFile for PathBuf {
 pub(crate) struct Metadata {
     file: Arc<dyn SmallFile>,
     content: Arc<Mutex<Content>>,
+    /// The zone that the connections use now. The writer keeps it equal to that of its last entry.
+    pub(crate) local_time: Arc<LocalTime>,
 }
 
 /// The content of the file, as JSON.
@@ -119,6 +122,8 @@ struct EntryRange {
     membership: Option<Membership>,
     #[serde(default, skip_serializing_if = "MountState::is_unused")]
     mounts: MountState,
+    #[serde(default, skip_serializing_if = "Zone::is_utc")]
+    zone: Zone,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -149,6 +154,7 @@ impl EntryRange {
     fn has_same_values(&self, other: &Self) -> bool {
         (self.term, self.rules, &self.membership) == (other.term, other.rules, &other.membership)
             && self.mounts == other.mounts
+            && self.zone == other.zone
     }
 }
 
@@ -170,12 +176,16 @@ impl Metadata {
             let (path, program) = (path.to_owned(), content.program);
             return Err(OpenError::NewerRules { path, found, known: NEWEST_RULES, program });
         }
-        Ok(Self { file: Arc::clone(file), content: Arc::new(Mutex::new(content)) })
+        let content = Arc::new(Mutex::new(content));
+        Ok(Self { file: Arc::clone(file), content, local_time: Arc::default() })
     }
 
-    /// Empty metadata, for a database that applies no entries. The file is neither read nor written.
+    /// Empty metadata, for a database that applies no entries, and so has the zone of the machine. The file
+    /// is neither read nor written.
     pub(crate) fn none(file: &Arc<dyn SmallFile>) -> Self {
-        Self { file: Arc::clone(file), content: Arc::default() }
+        let local_time = Arc::new(LocalTime::default());
+        local_time.set_zone(Zone::of_machine());
+        Self { file: Arc::clone(file), content: Arc::default(), local_time }
     }
 
     /// Whether the file was written once, and has been deleted since.
@@ -208,6 +218,7 @@ impl Metadata {
             membership,
             rules: range.rules,
             mounts: range.mounts.clone(),
+            zone: range.zone.clone(),
             skips: content.skips.up_to(index),
             forgotten_until_ms: content.forgotten_until_ms,
             maintenance: content.maintenance_times(),
@@ -262,6 +273,14 @@ impl Metadata {
             return Ok(());
         }
         self.record_state(&StoredState { mounts: mounts.clone(), ..state }, self.file())
+    }
+
+    /// Records a zone before its entry is applied.
+    ///
+    /// # Errors
+    /// The disk fails; the entry must not be applied then.
+    pub(crate) fn replace_zone(&self, id: EntryId, zone: &Zone) -> io::Result<()> {
+        self.record_state(&StoredState { zone: zone.clone(), ..self.state(id.index) }, self.file())
     }
 
     /// Records the applied state of a database, unless it is already known.
@@ -343,6 +362,7 @@ impl Metadata {
             rules: state.rules,
             membership,
             mounts: state.mounts.clone(),
+            zone: state.zone.clone(),
         };
         self.change(|content| {
             content.file = file;
@@ -479,6 +499,7 @@ impl Default for StoredState {
             membership: None,
             rules: OLDEST_RULES,
             mounts: MountState::default(),
+            zone: Zone::default(),
             skips: Skips::default(),
             forgotten_until_ms: None,
             maintenance: MaintenanceTimes::default(),

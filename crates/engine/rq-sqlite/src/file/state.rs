@@ -25,6 +25,7 @@ use crate::{
     file::metadata::Metadata,
     file::skips::Skips,
     limits::BUSY_TIMEOUT,
+    local_time::Zone,
 };
 
 pub(crate) use self::table::TABLE;
@@ -42,6 +43,8 @@ pub struct StoredState {
     pub rules: u32,
     /// The state of the mounts.
     pub mounts: MountState,
+    /// The time zone of the date functions.
+    pub zone: Zone,
     /// The time up to which the history of writes is forgotten. It may come from a later entry.
     pub forgotten_until_ms: Option<i64>,
     /// The times of the periodic maintenance. They may come from a later entry.

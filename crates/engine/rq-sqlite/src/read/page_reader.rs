@@ -196,6 +196,17 @@ impl Readers {
         self.listeners().report_all();
     }
 
+    /// Counts a date modifier in the schema as a [use](crate::LocalTime::is_used) of the time zone.
+    ///
+    /// # Errors
+    /// See [`PageReadError`].
+    pub fn find_local_time_in_schema(&self) -> Result<(), PageReadError> {
+        if self.page_reader()?.schema_uses_local_time()? {
+            self.local_time().record_use();
+        }
+        Ok(())
+    }
+
     /// The current size of the database.
     ///
     /// # Errors
@@ -291,6 +302,21 @@ impl PageReader {
         let sql = "SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*')";
         self.with("reading the schema", |opened, _| {
             Ok(opened.connection.query_row(sql, [], |row| row.get(0))?)
+        })
+    }
+
+    /// Whether a default, a view or a trigger has the modifier `'localtime'` or `'utc'`.
+    fn schema_uses_local_time(&mut self) -> Result<bool, PageReadError> {
+        self.with("reading the schema", |opened, _| {
+            let sql =
+                "SELECT sql FROM sqlite_schema WHERE sql LIKE '%localtime%' OR sql LIKE '%utc%'";
+            let mut statement = opened.connection.prepare(sql)?;
+            for definition in statement.query_map([], |row| row.get::<_, String>(0))? {
+                if crate::local_time::has_modifier(&definition?) {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
         })
     }
 

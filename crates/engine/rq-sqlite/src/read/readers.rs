@@ -31,6 +31,7 @@ use crate::{
     file::state::MaintenanceTimes,
     file::written::Listeners,
     ids::reservations::IdReservations,
+    local_time::LocalTime,
     options::Options,
     read::page_reader::PageReaderRegistry,
     read::query::QueryControl,
@@ -252,6 +253,11 @@ impl Readers {
     /// The database's metadata.
     pub(crate) fn metadata(&self) -> &Metadata {
         &self.pool.metadata
+    }
+
+    /// The time zone of the database's connections.
+    pub fn local_time(&self) -> &Arc<LocalTime> {
+        &self.pool.metadata.local_time
     }
 
     /// The times from which the intervals of the periodic maintenance count.
@@ -509,6 +515,7 @@ impl Reader {
         // The writer does not measure what a mount has changed.
         pool.schema_gauge.raise_to(schema_memory::estimate(&connection)?);
         crate::functions::install_total_changes(&connection, &entry_context)?;
+        pool.metadata.local_time.attach(&connection)?;
         let limits = Arc::clone(control);
         connection.progress_handler(STEPS_BETWEEN_CHECKS, Some(move || limits.must_stop()))?;
         Ok(Self {

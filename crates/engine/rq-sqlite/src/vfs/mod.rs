@@ -8,8 +8,6 @@
 //!   (the environment cannot be changed safely once there are threads);
 //! - **faults**: with a [`FaultDisk`] every operation asks it first.
 //!
-//! In addition, [`make_local_time_utc`] switches SQLite's `localtime` to UTC for the whole process.
-//!
 //! A file system must outlive the connections that use it; [`VfsConnection`](crate::connection::VfsConnection) ensures this. Never
 //! open a database file here: closing a second descriptor would drop SQLite's locks.
 
@@ -33,7 +31,7 @@ use std::{
     path::Path,
     ptr,
     sync::{
-        Arc, Once,
+        Arc,
         atomic::{AtomicU64, AtomicUsize, Ordering},
     },
 };
@@ -107,7 +105,6 @@ impl Vfs {
         source: Option<Arc<dyn PageSource>>,
     ) -> io::Result<Arc<Self>> {
         static COUNT: AtomicU64 = AtomicU64::new(0);
-        make_local_time_utc();
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let name = CString::new(format!("rq-{number}"))?;
         let temporary = (0..TEMPORARY_NAMES)
@@ -265,28 +262,6 @@ unsafe extern "C" fn current_time(vfs: *mut ffi::sqlite3_vfs, time: *mut f64) ->
 
 fn julian_now(this: &Instance) -> i64 {
     this.clock.as_ref().map_or(0, |clock| clock.clock_ms().saturating_add(JULIAN_EPOCH_MS))
-}
-
-/// Makes `localtime` of SQLite's date functions return UTC, on all connections of this process and whatever the
-/// environment says. Done once, before our first connection is opened.
-pub(crate) fn make_local_time_utc() {
-    /// The test control mode that makes SQLite call the given function instead of `localtime`.
-    const USE_CALLBACK: c_int = 2;
-    static DONE: Once = Once::new();
-    DONE.call_once(|| {
-        let function: unsafe extern "C" fn(*const libc::time_t, *mut libc::tm) -> c_int = utc;
-        // SAFETY: no connection exists yet; SQLite keeps a pointer to a static function.
-        unsafe {
-            ffi::sqlite3_test_control(ffi::SQLITE_TESTCTRL_LOCALTIME_FAULT, USE_CALLBACK, function)
-        };
-    });
-}
-
-/// SQLite's replacement for `localtime`: returns UTC, without consulting a time zone. A non-zero result means failure.
-unsafe extern "C" fn utc(time: *const libc::time_t, broken_down: *mut libc::tm) -> c_int {
-    // SAFETY: SQLite passes valid pointers to a time and to the result.
-    let converted = unsafe { libc::gmtime_r(time, broken_down) };
-    c_int::from(converted.is_null())
 }
 
 #[cfg(test)]

@@ -1,6 +1,4 @@
-//! Local time is UTC; simulated disks fill up, fail and crash, and lose only what was not synced.
-
-use std::process::Command;
+//! Simulated disks fill up, fail and crash, and lose only what was not synced.
 
 use super::faults::{FaultHook, FileKind, FileOperation, OperationKind, Verdict};
 use crate::{
@@ -8,36 +6,10 @@ use crate::{
     database::{Parts, open_parts},
     entry::EntryId,
     error::SqliteError,
-    testing::{BareDatabase, SplitMix, options_in, read, seed, set_applied, single},
+    testing::{SplitMix, options_in, seed, set_applied},
 };
 
 use super::*;
-
-/// Set in the child process, whose zone is not UTC.
-const CHILD: &str = "RQ_TEST_ZONE_CHILD";
-
-#[test]
-fn local_time_is_utc_whatever_the_zone_of_the_process() {
-    if std::env::var_os(CHILD).is_none() {
-        let this = std::env::current_exe().unwrap();
-        let name = "vfs::tests::local_time_is_utc_whatever_the_zone_of_the_process";
-        let mut child = Command::new(this);
-        child.args(["--exact", name]).env(CHILD, "1").env("TZ", "XYZ-7:30");
-        let output = child.output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
-        assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"));
-        return;
-    }
-    let bare = BareDatabase::new();
-    let sql = "SELECT datetime(1700000000, 'unixepoch', 'localtime')";
-    let utc = "2023-11-14 22:13:20";
-    assert_eq!(bare.ask(sql), utc);
-    assert_eq!(single(&read(&bare.parts.readers, &[sql])[0]), Ok(rq_sql::Value::text(utc)));
-    assert_eq!(bare.ask("SELECT datetime('2024-02-29 12:00', 'utc')"), "2024-02-29 12:00:00");
-    let plain = crate::testing::plain_connection();
-    let plain: String = plain.query_row(sql, [], |row| row.get(0)).unwrap();
-    assert_eq!(plain, utc);
-}
 
 /// A fault hook that fails `count` consecutive file operations, starting with operation number `from`.
 struct FailingRange {

@@ -130,6 +130,7 @@ fn full_status(service: &Service) -> shown::Status {
         other.insert("transactions".to_owned(), transactions::status(node, &status.node_id));
         other.insert(rq_api::membership::STATUS_KEY.to_owned(), json!(membership::status(node)));
         other.insert("history".to_owned(), json!(node.history_status()));
+        other.insert("local_time".to_owned(), json!(node.local_time()));
         if let Some(hold) = node.write_hold() {
             let hold = json!({ "owner": hold.owner, "age": hold.age.as_secs_f64() });
             other.insert("write_hold".to_owned(), hold);

@@ -43,6 +43,8 @@ pub struct Environment {
     pub rules: u32,
     /// The version of SQLite, as in `SQLITE_VERSION_NUMBER`: that of the library, except in tests.
     pub sqlite_number: u32,
+    /// The time zone of the machine. SQL uses the zone that the cluster has recorded instead.
+    pub zone: rq_sqlite::Zone,
     /// Identifies the machine's current boot. Without an ID, every start counts as a reboot.
     pub boot_id: Option<String>,
     /// Makes entries fail or crash the node.
@@ -64,6 +66,7 @@ impl Environment {
             sqlite_number: rq_sqlite::sqlite_version()
                 .split('.')
                 .fold(0, |number, part| number * 1000 + part.parse().unwrap_or(0)),
+            zone: rq_sqlite::Zone::of_machine(),
             boot_id: boot_id(),
             #[cfg(test)]
             world: None,

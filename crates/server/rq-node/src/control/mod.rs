@@ -4,6 +4,7 @@ pub(crate) mod cancelling;
 pub(crate) mod cluster;
 pub(crate) mod consistency;
 pub(crate) mod damage;
+pub(crate) mod local_time;
 pub(crate) mod maintenance;
 pub(crate) mod skipping;
 pub(crate) mod upgrading;

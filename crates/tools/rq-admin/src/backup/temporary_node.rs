@@ -55,22 +55,31 @@ pub(crate) struct TemporaryNode {
     directory: ScratchDirectory,
 }
 
+/// The properties of a cluster's machines that affect the results of SQL.
+#[derive(Default)]
+pub(crate) struct ClusterConditions {
+    /// The memory of the smallest voter, which limits writes and undos.
+    pub(crate) memory_bytes: Option<u64>,
+    /// The recorded time zone, as `/status` shows it.
+    pub(crate) zone: Option<String>,
+}
+
 impl TemporaryNode {
     /// Starts a node with an empty database, and waits until it is ready.
     ///
     /// # Errors
     /// `rqd` cannot be run, or exits immediately.
     pub(crate) async fn start(rqd: &Path, flags: &[&str]) -> Result<Self, Failure> {
-        Self::start_with(rqd, None, flags, None).await
+        Self::start_with(rqd, None, flags, &ClusterConditions::default()).await
     }
 
-    /// Starts a node with additional flags whose limits assume at most `memory_bytes` of memory.
-    pub(crate) async fn start_with_memory(
+    /// Like [`Self::start`], with the conditions of a real cluster instead of those of this machine.
+    pub(crate) async fn start_like(
         rqd: &Path,
         flags: &[&str],
-        memory_bytes: Option<u64>,
+        conditions: &ClusterConditions,
     ) -> Result<Self, Failure> {
-        Self::start_with(rqd, None, flags, memory_bytes).await
+        Self::start_with(rqd, None, flags, conditions).await
     }
 
     /// Starts a node with additional flags that allows anonymous reads at `address`.
@@ -79,14 +88,20 @@ impl TemporaryNode {
         address: &str,
         flags: &[&str],
     ) -> Result<Self, Failure> {
-        Self::start_with(rqd, Some(address), &[flags, &["-log-level", "warn"]].concat(), None).await
+        Self::start_with(
+            rqd,
+            Some(address),
+            &[flags, &["-log-level", "warn"]].concat(),
+            &ClusterConditions::default(),
+        )
+        .await
     }
 
     async fn start_with(
         rqd: &Path,
         public: Option<&str>,
         flags: &[&str],
-        memory_bytes: Option<u64>,
+        conditions: &ClusterConditions,
     ) -> Result<Self, Failure> {
         let failed = |error: io::Error| {
             Failure::new(Exit::Failed, format!("cannot start a temporary node: {error}"))
@@ -117,8 +132,11 @@ impl TemporaryNode {
         command.arg(folder.path().join(DATA_DIRECTORY));
         // With this variable, the secret would not keep other local users out.
         command.env_remove("RQ_ALLOW_OPEN_RAFT");
-        if let Some(bytes) = memory_bytes {
+        if let Some(bytes) = conditions.memory_bytes {
             command.env("RQ_LEADER_MEMORY_BYTES", bytes.to_string());
+        }
+        if let Some(zone) = &conditions.zone {
+            command.env("RQ_LEADER_ZONE", zone);
         }
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         // Use a new process group, so that Ctrl-C reaches only this process, which then stops the node.

@@ -43,6 +43,7 @@ impl Writer {
             | Operation::Group(_)
             | Operation::Pages(_)
             | Operation::Undo(_)
+            | Operation::Zone(_)
             | Operation::Mounts(_) => (None, Some(entry.rules.max(self.rules))),
         };
         if let Some(rules) = rules.filter(|rules| *rules > NEWEST_RULES) {

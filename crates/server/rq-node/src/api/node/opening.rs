@@ -34,6 +34,7 @@ use crate::{
         options::Options,
         voter_disks::VoterDisks,
     },
+    control::local_time,
     control::{
         cluster::{
             address, drains, early_election, failover, latency, leader_watch, link_watch,
@@ -94,6 +95,7 @@ impl Node {
         tokio::spawn(member_watch::maintain(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(drains::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(disk_watch::watch(Arc::downgrade(&inner.control.maintainer)));
+        tokio::spawn(local_time::watch(Arc::downgrade(&inner.control.maintainer)));
         tokio::spawn(address::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(quorum_watch::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(failover::watch(Arc::downgrade(&inner.control.membership)));

@@ -131,6 +131,7 @@ impl Inner {
         view.leader.is_some()
             && !view.pending
             && !lacks_initial_database
+            && !writes.awaits_zone()
             && self.has_caught_up(&view)
             && !needs_snapshot
             && self.state.health.stop_reason().is_none()

@@ -15,6 +15,7 @@ use crate::{
         error_codes::ErrorCodes,
         observe::{clients::Client, histogram::Times, metrics::WriteTimes},
     },
+    control::local_time,
     replication::{raft::consensus::View, rpc::message::Metadata},
     serving::{hosting::Hosting, read::gather::ValueCollector},
 };
@@ -45,6 +46,11 @@ const SETTINGS: [&str; 5] =
     ["synchronous", "journal_mode", "foreign_keys", "wal_autocheckpoint", "busy_timeout"];
 
 impl Node {
+    /// The time zone of SQL's date functions.
+    pub fn local_time(&self) -> crate::LocalTimeStatus {
+        crate::LocalTimeStatus::of(&self.inner.state.engine.readers, &self.inner.base.environment)
+    }
+
     /// The write that this node has been applying for a second or more, unless the leader has finished it.
     #[crate::boxed]
     pub async fn running_write(&self) -> Option<RunningWrite> {
@@ -377,6 +383,7 @@ impl Inner {
             parking: Some(Box::new(self.state.engine.parking.report())),
             rules: self.base.environment.rules,
             sqlite: self.base.environment.sqlite_field(),
+            zone: Some(local_time::machine_report(&self.base.environment)),
         }
     }
 }

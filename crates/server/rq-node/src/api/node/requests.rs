@@ -137,6 +137,9 @@ impl Inner {
             RequestKind::Unified => self.serving.reads.are_all_reads(request).await?,
         };
         if only_reads {
+            if self.serving.writes.awaits_zone() {
+                Box::pin(self.serving.writes.wait_for_handover(Some(wait_timeout))).await;
+            }
             let served = self.serving.reads.establish(&request, wait_timeout).await?;
             return Ok(AcceptedRequest {
                 served,

@@ -124,6 +124,9 @@ impl LowerLayers {
             hosting: WriteHooks::new(base, state, replication),
             kind: KindCache::new(state.engine.readers.clone()),
             awaits_initial_database: AtomicBool::new(false),
+            is_zone_pending: AtomicBool::new(
+                state.engine.readers.local_time().zone() != base.environment.zone,
+            ),
             shapes: Arc::new(Shapes::new(base.options.slow_statement)),
             base: Arc::clone(base),
             state: Arc::clone(state),

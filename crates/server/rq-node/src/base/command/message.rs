@@ -51,7 +51,7 @@ pub(super) struct CommandMessage {
     transaction: Option<TransactionMessage>,
     #[prost(message, repeated, tag = "16")]
     tags: Vec<Tag>,
-    /// Older versions ignore this field, and apply the entry alike.
+    /// The effect of the entry does not depend on this field.
     #[prost(message, repeated, tag = "17")]
     origins: Vec<Origin>,
     #[prost(message, optional, boxed, tag = "18")]
@@ -62,6 +62,9 @@ pub(super) struct CommandMessage {
     group: Vec<TransactionMessage>,
     #[prost(message, repeated, tag = "21")]
     floors: Vec<IdFloorMessage>,
+    /// The text of a [`rq_sqlite::Zone`].
+    #[prost(string, optional, tag = "22")]
+    zone: Option<String>,
     #[prost(uint32, tag = "30")]
     sqlite: u32,
     #[prost(message, optional, tag = "40")]
@@ -209,6 +212,7 @@ impl From<&Command> for CommandMessage {
             Work::Maintenance(maintenance) => message.maintenance = Some(maintenance.into()),
             Work::Undo(undo) => message.undo = Some(undo.clone()),
             Work::ForgetHistory(until_ms) => message.forget_until_ms = Some(*until_ms),
+            Work::Zone(zone) => message.zone = Some(zone.to_string()),
             Work::Replace(step) => message.step = Some(step.clone().into()),
             Work::Transaction(transaction) => message.transaction = Some(transaction.into()),
             Work::Group(members) => message.group = members.iter().map(Into::into).collect(),
@@ -298,12 +302,17 @@ impl TryFrom<CommandMessage> for Command {
             ),
             _ => return Err(damaged("it does several things at once")),
         };
-        let work = match (work, message.undo, message.forget_until_ms) {
-            (work, None, None) => work,
-            (Work::Batch(requests), None, Some(until_ms)) if requests.is_empty() => {
+        let work = match (work, message.undo, message.forget_until_ms, message.zone) {
+            (work, None, None, None) => work,
+            (Work::Batch(requests), None, Some(until_ms), None) if requests.is_empty() => {
                 Work::ForgetHistory(until_ms)
             }
-            (Work::Batch(requests), Some(undo), None) if requests.is_empty() => Work::Undo(undo),
+            (Work::Batch(requests), Some(undo), None, None) if requests.is_empty() => {
+                Work::Undo(undo)
+            }
+            (Work::Batch(requests), None, None, Some(zone)) if requests.is_empty() => {
+                Work::Zone(zone.parse().map_err(|_| damaged("its time zone is malformed"))?)
+            }
             _ => return Err(damaged("it does several things at once")),
         };
         let work = match work {

@@ -38,7 +38,7 @@ use rq_sql::{Statement, Value};
 use rq_sqlite::{
     Budget, Entry, EntryId, EntryRequest, EntryTransaction, IdFloor, IdReservations, Maintenance,
     MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, Settings, SpaceLimit, WalSize,
-    versioned_extensions,
+    Zone, versioned_extensions,
 };
 use rq_undo::plan::UndoEntry;
 
@@ -112,6 +112,8 @@ pub(crate) enum Work {
     Undo(Box<UndoEntry>),
     /// Removes the writes up to this time, in milliseconds since 1970, from the history.
     ForgetHistory(i64),
+    /// Sets the time zone of the date functions. Needs rules 11.
+    Zone(Zone),
 }
 
 impl Work {
@@ -123,7 +125,11 @@ impl Work {
             | Self::Undo(_)
             | Self::Transaction(_)
             | Self::Group(_) => true,
-            Self::Replace(_) | Self::Pages(_) | Self::Mounts(_) | Self::ForgetHistory(_) => false,
+            Self::Replace(_)
+            | Self::Pages(_)
+            | Self::Mounts(_)
+            | Self::ForgetHistory(_)
+            | Self::Zone(_) => false,
         }
     }
 }
@@ -341,6 +347,7 @@ impl Command {
             Work::Pages(commit) => Operation::Pages(commit),
             Work::Mounts(state) => Operation::Mounts(state),
             Work::Undo(undo) => Operation::Undo(undo),
+            Work::Zone(zone) => Operation::Zone(zone),
             // These do not change the current database.
             Work::Replace(_) | Work::ForgetHistory(_) => Operation::Blank,
         };
@@ -354,9 +361,9 @@ impl Command {
         self.clock_ms
     }
 
-    /// False for a change of leases or of the history, which must not make the database seem newer than its archive.
+    /// False for a change of the leases, the history or the zone, which must not make the database seem newer than its archive.
     pub(crate) fn may_change_data(&self) -> bool {
-        !matches!(self.work, Work::Mounts(_) | Work::ForgetHistory(_))
+        !matches!(self.work, Work::Mounts(_) | Work::ForgetHistory(_) | Work::Zone(_))
     }
 
     /// The requests of a batch.
@@ -429,6 +436,7 @@ impl Command {
             }
             Work::Undo(_) => return "an undo".to_owned(),
             Work::ForgetHistory(_) => return "a removal from the history".to_owned(),
+            Work::Zone(_) => return "a change of the time zone".to_owned(),
             Work::Replace(_) => return "a step of a load".to_owned(),
             Work::Pages(_) => return "a commit on a mount".to_owned(),
             Work::Mounts(_) => return "a change of the leases of mounts".to_owned(),
@@ -589,6 +597,8 @@ mod tests {
             Work::Batch(requests()),
             Work::Batch(Vec::new()),
             Work::ForgetHistory(0),
+            Work::Zone(Zone::default()),
+            Work::Zone("3600,5:-7200".parse().unwrap()),
             Work::Maintenance(vacuum),
             Work::Maintenance(Maintenance::Optimize),
             Work::Maintenance(Maintenance::Shrink(rq_sqlite::ShrinkStep::default())),

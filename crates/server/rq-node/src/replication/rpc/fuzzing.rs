@@ -230,6 +230,7 @@ fn responses() -> Vec<Bytes> {
         space: None,
         bootstraps: true,
         lacks_initial_database: false,
+        zone: None,
         recovered_from: Vec::new(),
         refusals: [].into(),
         refusal_codes: [].into(),

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use rq_sqlite::{Budget, Settings};
+use rq_sqlite::{Budget, Settings, Zone, checksum_of_page};
 use rq_text::peer::PeerFailure;
 
 use crate::{
@@ -185,6 +185,30 @@ pub(crate) struct Metadata {
     /// Whether the node's disk does not complete a write to the log.
     #[prost(bool, tag = "55")]
     pub(crate) log_hangs: bool,
+    /// The time zone of the node's machine.
+    #[prost(message, optional, tag = "56")]
+    pub(crate) zone: Option<ZoneReport>,
+}
+
+/// Identifies a time zone in a few bytes.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(crate) struct ZoneReport {
+    /// The checksum of all offsets.
+    #[prost(fixed64, tag = "1")]
+    pub(crate) all_years: u64,
+    /// The checksum of the offsets of the coming year.
+    #[prost(fixed64, tag = "2")]
+    pub(crate) coming_year: u64,
+}
+
+impl ZoneReport {
+    pub(crate) fn of(zone: &Zone, now_ms: i64) -> Self {
+        let checksum = |zone: &Zone| {
+            let bytes = checksum_of_page(0, zone.to_string().as_bytes()).to_le_bytes();
+            bytes.first_chunk().copied().map_or(0, u64::from_le_bytes)
+        };
+        Self { all_years: checksum(zone), coming_year: checksum(&zone.coming_year(now_ms)) }
+    }
 }
 
 impl Metadata {

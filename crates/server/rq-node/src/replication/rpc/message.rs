@@ -21,7 +21,7 @@ use super::{
     statements::EncodedRequest,
 };
 pub(crate) use super::{
-    introduction::{Metadata, Newcomer},
+    introduction::{Metadata, Newcomer, ZoneReport},
     results::Results,
 };
 use crate::{

@@ -155,6 +155,9 @@ pub(super) struct Finish {
     mounts_version: u64,
     #[prost(bytes = "vec", tag = "61")]
     mounts: Vec<u8>,
+    /// The text of the zone.
+    #[prost(string, tag = "70")]
+    zone: String,
     #[prost(int64, optional, tag = "90")]
     forgotten_until_ms: Option<i64>,
     /// See [`MaintenanceTimes::vacuum_ms`].
@@ -331,6 +334,7 @@ impl Finish {
             rules,
             mounts_version: state.mounts.version,
             mounts: state.mounts.bytes,
+            zone: state.zone.to_string(),
             forgotten_until_ms: state.forgotten_until_ms,
             vacuum_ms: state.maintenance.vacuum_ms,
             optimize_ms: state.maintenance.optimize_ms,
@@ -360,6 +364,8 @@ impl Finish {
                 optimize_ms: self.optimize_ms,
             },
             mounts: MountState { version: self.mounts_version, bytes: self.mounts.clone() },
+            // The previous release sends no zone. A malformed one fails the checksum.
+            zone: self.zone.parse().unwrap_or_default(),
         }
     }
 
@@ -377,6 +383,9 @@ impl Finish {
         if !state.mounts.is_unused() {
             bytes.extend(state.mounts.version.to_le_bytes());
             bytes.extend(&state.mounts.bytes);
+        }
+        if !state.zone.is_utc() {
+            bytes.extend(state.zone.to_string().into_bytes());
         }
         // Page numbers start at 1, so 0 is free for the state.
         pages.wrapping_add(checksum_of_page(0, &bytes))

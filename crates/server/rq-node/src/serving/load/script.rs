@@ -70,8 +70,9 @@ impl Loads {
         };
         let foreign_keys = self.base.options.foreign_keys;
         let memory = self.base.write_limits.settings().budget.memory;
+        let local_time = Arc::clone(self.state.engine.readers.local_time());
         let run = spawn_blocking(move || {
-            rq_sqlite::run_script_within(&path, foreign_keys, &mut text, memory)
+            rq_sqlite::run_script_within(&path, foreign_keys, &mut text, memory, &local_time)
         });
         Ok(ScriptRun { mark, copy, is_complete, run })
     }

@@ -38,7 +38,7 @@ use std::{
 };
 
 use rq_history::{Origin, WriteId};
-use rq_sqlite::{EntryRequest, EntryTransaction, Maintenance, MountState};
+use rq_sqlite::{EntryRequest, EntryTransaction, Maintenance, MountState, Zone};
 use rq_sync::lock;
 use tokio::{
     sync::{Notify, Semaphore, mpsc, oneshot},
@@ -134,6 +134,8 @@ enum WriteItem {
     Mounts(MountState, Tag),
     /// See [`Work::ForgetHistory`].
     ForgetHistory(i64),
+    /// See [`Work::Zone`].
+    Zone(Zone),
 }
 
 impl WriteItem {
@@ -143,9 +145,10 @@ impl WriteItem {
             Self::Step(step, _) if !matches!(step.part, Part::Commit { .. }) => {
                 ClientScope::default()
             }
-            Self::Locked(Work::Batch(_)) | Self::ForgetHistory(_) | Self::Mounts(..) => {
-                ClientScope::default()
-            }
+            Self::Locked(Work::Batch(_))
+            | Self::ForgetHistory(_)
+            | Self::Mounts(..)
+            | Self::Zone(_) => ClientScope::default(),
             _ => ClientScope::current(),
         }
     }
@@ -159,7 +162,7 @@ impl WriteItem {
             Self::Mounts(_, tag) => Some(*tag),
             // All tags are checked again when the entry is appended.
             Self::Group(members) => members.first().map(|member| member.tag),
-            Self::Step(..) | Self::ForgetHistory(_) | Self::Locked(_) => None,
+            Self::Step(..) | Self::ForgetHistory(_) | Self::Zone(_) | Self::Locked(_) => None,
         }
     }
 }
@@ -308,6 +311,14 @@ impl Batcher {
     pub(crate) async fn propose_mounts(&self, state: MountState, term: u64) -> Result<(), Error> {
         let item = WriteItem::Mounts(state, Tag { term, ..Tag::default() });
         self.enqueue(item, 0, Instant::now(), None).await.map(drop)
+    }
+
+    /// Proposes a new time zone. All members must know rules 11.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub(crate) async fn propose_zone(&self, zone: Zone) -> Result<(), Error> {
+        self.submit(WriteItem::Zone(zone), 0, None).await.map(drop)
     }
 
     /// Proposes that all members remove the writes up to this time from their history.
@@ -561,6 +572,7 @@ impl BatchLoop {
                     continue;
                 }
                 WriteItem::ForgetHistory(until_ms) => work = Some(Work::ForgetHistory(until_ms)),
+                WriteItem::Zone(zone) => work = Some(Work::Zone(zone)),
                 WriteItem::Locked(locked) => work = Some(locked),
                 WriteItem::Group(members) => {
                     let mut transactions = Vec::with_capacity(members.len());
@@ -604,7 +616,7 @@ impl BatchLoop {
     ) {
         let writes = match &work {
             Work::Replace(step) => matches!(step.part, Part::Commit { .. }),
-            Work::ForgetHistory(_) | Work::Mounts(_) => false,
+            Work::ForgetHistory(_) | Work::Mounts(_) | Work::Zone(_) => false,
             Work::Batch(_)
             | Work::Maintenance(_)
             | Work::Transaction(_)

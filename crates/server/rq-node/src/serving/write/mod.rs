@@ -67,6 +67,8 @@ pub(crate) struct Writes {
     pub(crate) kind: KindCache,
     /// Whether the cluster still waits for its initial database to be installed.
     pub(crate) awaits_initial_database: AtomicBool,
+    /// Whether the cluster may still have to record the time zone of this machine (`control/local_time.rs`).
+    pub(crate) is_zone_pending: AtomicBool,
 
     pub(crate) shapes: Arc<Shapes>,
 
@@ -153,14 +155,20 @@ impl Writes {
         }
     }
 
+    /// Whether this node leads, and SQL must wait for its first decision about the time zone.
+    pub(crate) fn awaits_zone(&self) -> bool {
+        self.is_zone_pending.load(Ordering::Relaxed) && self.replication.consensus.leads()
+    }
+
     fn may_lead(&self) -> bool {
         self.replication.consensus.may_lead(self.base.environment.sqlite())
     }
 
-    /// Delays a write during the handover between two versions of SQLite. [`Self::admit`] then decides.
+    /// Delays a write during the handover between two versions of SQLite, and until the time zone is
+    /// decided. [`Self::admit`] then decides.
     pub(crate) async fn wait_for_handover(&self, timeout: Option<Duration>) {
         let mut remaining = timeout.unwrap_or(Duration::MAX).min(HANDOVER_TIMEOUT);
-        while self.awaits_handover()
+        while (self.awaits_handover() || self.awaits_zone())
             && self.replication.consensus.leads()
             && !self.state.health.is_stopping()
             && remaining > HANDOVER_POLL_INTERVAL

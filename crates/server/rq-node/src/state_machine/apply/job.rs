@@ -54,7 +54,10 @@ impl Job {
         let entry = self.entry();
         match entry.operation {
             // The steps of a load are blank entries to the engine.
-            Operation::Blank | Operation::Membership(_) | Operation::Mounts(_) => Skippable::Never,
+            Operation::Blank
+            | Operation::Membership(_)
+            | Operation::Mounts(_)
+            | Operation::Zone(_) => Skippable::Never,
             _ if entry.rules < RULES_5 => Skippable::ByOperator,
             _ => Skippable::ByPromises,
         }

@@ -59,6 +59,7 @@ impl History {
             Operation::Blank
             | Operation::Membership(_)
             | Operation::Mounts(_)
+            | Operation::Zone(_)
             | Operation::Maintenance(_) => None,
         };
         let write =
@@ -249,7 +250,8 @@ fn complete(write: &mut Write, id: EntryId, command: &Command) {
         Operation::Blank
         | Operation::Membership(_)
         | Operation::Pages(_)
-        | Operation::Mounts(_) => {}
+        | Operation::Mounts(_)
+        | Operation::Zone(_) => {}
     }
 }
 

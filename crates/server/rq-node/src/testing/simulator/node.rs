@@ -100,6 +100,7 @@ pub(crate) fn simulated(seed: u64) -> Environment {
         clock: Arc::clone(&seeded) as _,
         entropy: seeded,
         execution: rq_storage::Execution::Inline,
+        zone: rq_sqlite::Zone::default(),
         ..Environment::real()
     }
 }

@@ -57,10 +57,10 @@ pub(super) async fn start(
     let compatibility =
         setup.compatible_release.map(|release| format!("-stay-compatible={release}"));
     let all_flags: Vec<_> = flags.iter().copied().chain(compatibility.as_deref()).collect();
-    let node = match TemporaryNode::start_with_memory(rqd, &all_flags, setup.memory_bytes).await {
+    let node = match TemporaryNode::start_like(rqd, &all_flags, &setup.conditions).await {
         // An `rqd` of that release neither knows nor needs the flag's value.
         Err(failure) if failure.message.contains("stay-compatible") => {
-            TemporaryNode::start_with_memory(rqd, &flags, setup.memory_bytes).await?
+            TemporaryNode::start_like(rqd, &flags, &setup.conditions).await?
         }
         started => started?,
     };

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::writes::HistoryMark;
 use crate::{
     Context,
+    backup::temporary_node::ClusterConditions,
     cli::Rehearse,
     cluster::{MemberRequests as _, survey},
 };
@@ -43,8 +44,7 @@ pub(super) struct ClusterSetup {
     pub(super) flags: Vec<String>,
     /// The release whose apply rules the cluster has, if that is an earlier one.
     pub(super) compatible_release: Option<Release>,
-    /// The memory of the smallest voter, which limits writes and undos.
-    pub(super) memory_bytes: Option<u64>,
+    pub(super) conditions: ClusterConditions,
     /// The addresses of the cluster, as `HOST:PORT`.
     pub(super) addresses: Vec<String>,
     /// The addresses that the members listen on, which may have other ports than they advertise.
@@ -98,6 +98,7 @@ impl ClusterSetup {
             let addresses = sections.iter().filter_map(|section| section["bind_addr"].as_str());
             setup.listening_addresses.extend(addresses.map(str::to_owned));
         }
+        setup.conditions.zone = status["local_time"]["zone"].as_str().map(str::to_owned);
         setup.cluster_id = status["store"]["cluster_id"].as_str().map(str::to_owned);
         setup.compatible_release =
             compatible_release(states.map(|state| (state.release, &state.document)));
@@ -112,7 +113,7 @@ impl ClusterSetup {
     /// Gives the copy the limits in the leader's status, as the smallest voter lowers them.
     fn adopt_limits(&mut self, status: &Value, smallest_memory: Option<u64>) {
         let leader_memory = memory_of(status);
-        self.memory_bytes = leader_memory.into_iter().chain(smallest_memory).min();
+        self.conditions.memory_bytes = leader_memory.into_iter().chain(smallest_memory).min();
         let Some(limits) = status["setup"]["limits"].as_object() else {
             warn(
                 "the cluster's version does not report its limits, so the copy has the default ones",
@@ -122,7 +123,7 @@ impl ClusterSetup {
         let adaptive = status["setup"]["adaptive-limits"].as_array();
         for (name, value) in limits {
             // Without the flag, the copy derives the limit from the memory, as the leader does.
-            if self.memory_bytes < leader_memory
+            if self.conditions.memory_bytes < leader_memory
                 && adaptive.is_some_and(|names| names.contains(&json!(name)))
             {
                 continue;
@@ -202,7 +203,10 @@ mod tests {
         {
             let mut setup = ClusterSetup::default();
             setup.adopt_limits(&status, Some(smallest));
-            assert_eq!((&*setup.flags.join(" "), setup.memory_bytes), (expected, Some(smallest)));
+            assert_eq!(
+                (&*setup.flags.join(" "), setup.conditions.memory_bytes),
+                (expected, Some(smallest))
+            );
         }
     }
 }

@@ -1,0 +1,27 @@
+//! Reports SQL that uses local time while the cluster's time zone is not that of its voters.
+
+use crate::{Check, Cluster, Member, Problem, Severity};
+
+pub(crate) fn problem(cluster: &Cluster) -> Option<Problem> {
+    let flag = |member: &Member, name: &str| {
+        member.state.as_ref().ok()?.document["local_time"][name].as_bool()
+    };
+    if !cluster.members.iter().any(|member| flag(member, "is_used") == Some(true)) {
+        return None;
+    }
+
+    let voters = cluster.members.iter().filter(|member| member.node.is_voter);
+    let differing = voters.filter(|member| flag(member, "matches_machine") == Some(false));
+    let ids: Vec<_> = differing.map(|member| member.node.id.as_str()).collect();
+    if ids.is_empty() {
+        return None;
+    }
+
+    let what = format!(
+        "SQL uses 'localtime' or 'utc', but the cluster's time zone is not that of these voters: {}",
+        ids.join(", ")
+    );
+    let advice = "start all voters with the same TZ. The cluster adopts that zone once they are all \
+                  reachable and upgraded, without -stay-compatible: rqctl manual sql";
+    Some(Problem::new(what, advice).rated(Check::Health, Severity::Warning))
+}
