@@ -111,7 +111,7 @@ fn a_plan_and_a_mistake_change_nothing_and_a_job_returns_all_free_pages() {
 }
 
 #[test]
-fn a_job_needs_the_permission_of_vacuum_and_a_finished_upgrade() {
+fn a_job_needs_the_permission_of_vacuum() {
     let files = Desk::new();
     let users = json!([
         {"username": "*", "perms": ["ready"]},
@@ -119,15 +119,13 @@ fn a_job_needs_the_permission_of_vacuum_and_a_finished_upgrade() {
         {"username": "writer", "password": "p", "perms": ["execute"]},
     ]);
     fs::write(files.path("users.json"), users.to_string()).unwrap();
-    let mut node = Node::builder().flags(["-stay-compatible=0.8"]).start();
+    let mut node = Node::start();
     let desk = fill_and_purge(&node);
-    desk.expect("rqctl shrink --yes", 12, "without -stay-compatible");
     node.stop();
     node.reconfigure(None, &["-auth".to_owned(), files.name("users.json")]);
     node.restart();
     desk.expect("RQ_USER=reader RQ_PASSWORD=p rqctl shrink --yes", 4, "permission execute");
-    let shrink = "RQ_USER=writer RQ_PASSWORD=p rqctl shrink --yes";
-    wait_until("the node has announced its new rules", || desk.run(shrink).0 == 0);
+    desk.ok("RQ_USER=writer RQ_PASSWORD=p rqctl shrink --yes");
     assert!(file_bytes(&node) < 2_000_000);
 }
 

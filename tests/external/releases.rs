@@ -1,7 +1,7 @@
-//! The data and binaries of earlier releases.
+//! The data of all earlier releases, and the binaries of the previous one.
 //!
 //! The data is in `tests/data/format-N`. A binary is built from the release's commit, which takes
-//! minutes and needs the Git history, unless `$RQ_TEST_RELEASES/format-N/PROGRAM.xz` exists and runs
+//! minutes and needs the Git history, unless `$RQ_TEST_RELEASES/DIRECTORY/PROGRAM.xz` exists and runs
 //! on this machine. Either way the binary is cached in the target directory.
 
 use std::{
@@ -16,109 +16,53 @@ use tempfile::TempDir;
 
 use crate::clients::tool;
 
+/// The commit of the previous release.
+const PREVIOUS_COMMIT: &str = "21b20c87bc74c4194c521fa46f9b237023b8f096";
+
 /// A release whose data is stored.
 pub(crate) struct Release {
-    /// The name of the directories that hold its data and its programs.
+    /// The name of the directory that holds its data.
     pub(crate) directory: &'static str,
-    commit: &'static str,
     /// The HTTP port of the stored single node. The stored cluster's ports start 10 higher.
     pub(crate) port: u16,
     /// The number of tables and views in the stored database.
     pub(crate) tables: usize,
 }
 
-pub(crate) const FORMAT_1: Release = Release {
-    directory: "format-1",
-    commit: "ec797c1b42d2f271bb2640debfccb8e2939a71c7",
-    port: 4801,
-    tables: 7,
-};
+pub(crate) const FORMAT_1: Release = Release { directory: "format-1", port: 4801, tables: 7 };
 
-pub(crate) const FORMAT_2: Release = Release {
-    directory: "format-2",
-    commit: "4d629982a75ad3f815405117e92b4df4ec0fa4c5",
-    port: 4901,
-    tables: 5,
-};
+pub(crate) const FORMAT_2: Release = Release { directory: "format-2", port: 4901, tables: 5 };
 
-pub(crate) const FORMAT_3: Release = Release {
-    directory: "format-3",
-    commit: "9fa88ae036713aa64d8c0c58dab76dd57fbf85f4",
-    port: 4901,
-    tables: 6,
-};
+pub(crate) const FORMAT_3: Release = Release { directory: "format-3", port: 4901, tables: 6 };
 
-pub(crate) const FORMAT_4: Release = Release {
-    directory: "format-4",
-    commit: "b4f7222978ce194e9140a04ea8b0dd6acea3929f",
-    port: 4901,
-    tables: 6,
-};
+pub(crate) const FORMAT_4: Release = Release { directory: "format-4", port: 4901, tables: 6 };
 
-pub(crate) const FORMAT_5: Release = Release {
-    directory: "format-5",
-    commit: "5ab883fc909e2adfaa0f970198e2c608694dd37f",
-    port: 4901,
-    tables: 6,
-};
+pub(crate) const FORMAT_5: Release = Release { directory: "format-5", port: 4901, tables: 6 };
 
-pub(crate) const FORMAT_6: Release = Release {
-    directory: "format-6",
-    commit: "048b47fd00091e24131e36b5007fc1566cbff5b2",
-    port: 4901,
-    tables: 6,
-};
+pub(crate) const FORMAT_6: Release = Release { directory: "format-6", port: 4901, tables: 6 };
 
-pub(crate) const FORMAT_7: Release = Release {
-    directory: "format-7",
-    commit: "0b8a6d5b42dc849280d7743f16e6da50cda425b3",
-    port: 4901,
-    tables: 6,
-};
+pub(crate) const FORMAT_7: Release = Release { directory: "format-7", port: 4901, tables: 6 };
 
-pub(crate) const FORMAT_8: Release = Release {
-    directory: "format-8",
-    commit: "b7e6b9371dbb746fcc93e04648013aa7ac68d845",
-    port: 4901,
-    tables: 6,
-};
+pub(crate) const FORMAT_8: Release = Release { directory: "format-8", port: 4901, tables: 6 };
 
-pub(crate) const FORMAT_9: Release = Release {
-    directory: "format-9",
-    commit: "bdbbae12c21986773d7c2a8a87e434554743094c",
-    port: 4901,
-    tables: 6,
-};
+pub(crate) const FORMAT_9: Release = Release { directory: "format-9", port: 4901, tables: 6 };
 
-pub(crate) const FORMAT_10: Release = Release {
-    directory: "format-10",
-    commit: "92b43c0d13b99d55025f7ae071376084d0641bd1",
-    port: 4901,
-    tables: 6,
-};
+pub(crate) const FORMAT_10: Release = Release { directory: "format-10", port: 4901, tables: 6 };
 
 /// It has the format of 0.9.0.
-pub(crate) const RELEASE_0_10: Release = Release {
-    directory: "format-10-0.10.0",
-    commit: "63531d05aeebcafddfe9286b96aef0e072b692bb",
-    ..FORMAT_10
-};
+pub(crate) const RELEASE_0_10: Release = Release { directory: "format-10-0.10.0", ..FORMAT_10 };
 
 /// The previous release. It has the format of 0.9.0.
-pub(crate) const RELEASE_0_11: Release = Release {
-    directory: "format-10-0.11.0",
-    commit: "21b20c87bc74c4194c521fa46f9b237023b8f096",
-    ..FORMAT_10
-};
+pub(crate) const RELEASE_0_11: Release = Release { directory: "format-10-0.11.0", ..FORMAT_10 };
 
 /// The path of the previous release's `rqd`.
 pub(crate) fn previous_rqd() -> Result<PathBuf, String> {
-    RELEASE_0_11.program("rqd")
+    previous_program("rqd")
 }
 
 /// The path of the previous release's `rqctl`.
 pub(crate) fn previous_rqctl() -> Result<PathBuf, String> {
-    RELEASE_0_11.program("rqctl")
+    previous_program("rqctl")
 }
 
 impl Release {
@@ -131,59 +75,49 @@ impl Release {
         tool(&mut tar).unwrap();
         directory
     }
+}
 
-    /// The path of this release's `rqd`.
-    pub(crate) fn rqd(&self) -> Result<PathBuf, String> {
-        self.program("rqd")
+fn previous_program(name: &str) -> Result<PathBuf, String> {
+    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases").join(PREVIOUS_COMMIT);
+    fs::create_dir_all(&cache).unwrap();
+    // Isolated tests are processes of their own, so a mutex would not exclude them.
+    let lock = File::create(cache.join("lock")).unwrap();
+    lock.lock().unwrap();
+    let (program, partial) = (cache.join(name), cache.join(format!("{name}.partial")));
+    if !program.exists() {
+        decompress(name, &partial)
+            .or_else(|_| build(name, &partial))
+            .map_err(|error| format!("cannot build {name} at commit {PREVIOUS_COMMIT}: {error}"))?;
+        fs::rename(partial, &program).unwrap();
     }
+    Ok(program)
+}
 
-    /// The path of this release's `rqctl`.
-    pub(crate) fn rqctl(&self) -> Result<PathBuf, String> {
-        self.program("rqctl")
-    }
+fn decompress(name: &str, target: &Path) -> Result<(), String> {
+    let directory = env::var_os("RQ_TEST_RELEASES").ok_or("RQ_TEST_RELEASES is not set")?;
+    let stored = Path::new(&directory).join(format!("{}/{name}.xz", RELEASE_0_11.directory));
+    let script = r#"xz -dc "$1" > "$2" && chmod +x "$2" && "$2" --version"#;
+    let mut shell = Command::new("sh");
+    tool(shell.args(["-c", script, "sh"]).arg(workspace_root().join(stored)).arg(target))
+}
 
-    fn program(&self, name: &str) -> Result<PathBuf, String> {
-        let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases").join(self.commit);
-        fs::create_dir_all(&cache).unwrap();
-        // Isolated tests are processes of their own, so a mutex would not exclude them.
-        let lock = File::create(cache.join("lock")).unwrap();
-        lock.lock().unwrap();
-        let (program, partial) = (cache.join(name), cache.join(format!("{name}.partial")));
-        if !program.exists() {
-            self.decompress(name, &partial).or_else(|_| self.build(name, &partial)).map_err(
-                |error| format!("cannot build {name} at commit {}: {error}", self.commit),
-            )?;
-            fs::rename(partial, &program).unwrap();
-        }
-        Ok(program)
+/// Builds outside the checkout, so that only the release's own Cargo configuration applies.
+fn build(name: &str, target: &Path) -> Result<(), String> {
+    let source = TempDir::with_prefix("rq-release-").unwrap();
+    let archive = source.path().join("source.tar");
+    let mut git = Command::new("git");
+    git.args(["archive", PREVIOUS_COMMIT, "--output"]).arg(&archive);
+    tool(git.current_dir(workspace_root()))?;
+    tool(Command::new("tar").arg("-xf").arg(archive).current_dir(source.path()))?;
+    println!("building {name} at commit {PREVIOUS_COMMIT}");
+    let output = target.with_file_name("target");
+    let mut cargo = binaries::cargo();
+    cargo.args(["build", "--locked", "--package", name, "--target-dir"]).arg(&output);
+    cargo.env("CARGO_INCREMENTAL", "0").env("CARGO_PROFILE_DEV_DEBUG", "false");
+    if env::var_os("RQ_TEST_OFFLINE").is_some() {
+        cargo.arg("--offline");
     }
-
-    fn decompress(&self, name: &str, target: &Path) -> Result<(), String> {
-        let directory = env::var_os("RQ_TEST_RELEASES").ok_or("RQ_TEST_RELEASES is not set")?;
-        let stored = Path::new(&directory).join(format!("{}/{name}.xz", self.directory));
-        let script = r#"xz -dc "$1" > "$2" && chmod +x "$2" && "$2" --version"#;
-        let mut shell = Command::new("sh");
-        tool(shell.args(["-c", script, "sh"]).arg(workspace_root().join(stored)).arg(target))
-    }
-
-    /// Builds outside the checkout, so that only the release's own Cargo configuration applies.
-    fn build(&self, name: &str, target: &Path) -> Result<(), String> {
-        let source = TempDir::with_prefix("rq-release-").unwrap();
-        let archive = source.path().join("source.tar");
-        let mut git = Command::new("git");
-        git.args(["archive", self.commit, "--output"]).arg(&archive);
-        tool(git.current_dir(workspace_root()))?;
-        tool(Command::new("tar").arg("-xf").arg(archive).current_dir(source.path()))?;
-        println!("building {name} at commit {}", self.commit);
-        let output = target.with_file_name("target");
-        let mut cargo = binaries::cargo();
-        cargo.args(["build", "--locked", "--package", name, "--target-dir"]).arg(&output);
-        cargo.env("CARGO_INCREMENTAL", "0").env("CARGO_PROFILE_DEV_DEBUG", "false");
-        if env::var_os("RQ_TEST_OFFLINE").is_some() {
-            cargo.arg("--offline");
-        }
-        tool(cargo.current_dir(source.path()))?;
-        fs::rename(output.join("debug").join(name), target).unwrap();
-        fs::remove_dir_all(output).map_err(|error| error.to_string())
-    }
+    tool(cargo.current_dir(source.path()))?;
+    fs::rename(output.join("debug").join(name), target).unwrap();
+    fs::remove_dir_all(output).map_err(|error| error.to_string())
 }
