@@ -3606,7 +3606,7 @@ module completions {
     --keep-weekly: string     # Keep one backup per week, for this many weeks that have backups
     --keep-monthly: string    # Keep one backup per month, for this many months that have backups
     --keep-yearly: string     # Keep one backup per year, for this many years that have backups
-    --keep-within: string     # Keep all backups from this long before the newest one, like 90min, 36h, 7d or 6mo; m means minutes
+    --keep-within: string     # Keep all backups from this long before the newest one, like 90min, 36h, 7d or 6mo
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input

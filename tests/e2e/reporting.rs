@@ -84,7 +84,7 @@ fn a_dump_that_breaks_off_names_its_cause() {
 }
 
 #[test]
-fn an_m_that_could_mean_months_gets_a_warning() {
+fn an_m_that_could_mean_months_removes_nothing() {
     let (desk, _node) = start();
     desk.ok("rqsh -c 'CREATE TABLE t (a)'; mkdir b; rqctl backup create b/old.db; rqctl backup create b/new.db");
     let path = desk.path("b/old.db.manifest.json");
@@ -94,31 +94,69 @@ fn an_m_that_could_mean_months_gets_a_warning() {
     fs::write(path, manifest.to_string()).unwrap();
     let prune = "rqctl backup prune b --quiet --yes --keep-within";
     assert_eq!(desk.ok(&format!("{prune} 4mo; test -e b/old.db")), "");
-    desk.expect(&format!("{prune} 4m; test ! -e b/old.db"), 0, "Write 4mo for months");
+    desk.expect(&format!("{prune} 4m"), 2, "Write 4mo for months");
     assert_eq!(desk.ok(&format!("{prune} 4min; {prune} 1h30m")), "");
+    desk.ok("test -e b/old.db");
 
+    // A watcher starts its command all the same.
     desk.ok("rqctl archive watch b/new.db archive --once");
-    desk.expect("rqctl archive prune archive -q --keep 1m,3m,6m", 0, "means minutes");
-    let watch = "rqctl archive watch b/new.db archive --keep 1m,3m,6m";
-    desk.expect(
-        &format!("echo n | TERM=xterm timeout 60 script -qec '{watch}' /dev/null"),
-        11,
-        "means minutes",
-    );
+    desk.expect("rqctl archive prune archive -q --keep 1m,3m,6m", 2, "Write 1mo for months");
+    let watch = "rqctl archive watch b/new.db archive --keep 1d,7d,6m -- touch started";
+    desk.expect(&format!("{watch}; test -e started"), 0, "Write 6mo for months");
+}
 
-    let config = json!({ "type": "file", "interval": "5m", "timestamp": true, "keep_within": "6m", "sub": { "dir": desk.path("b"), "name": "db" } });
-    fs::write(desk.path("backup.json"), config.to_string()).unwrap();
-    let flags = [
-        "-auto-backup",
-        &desk.name("backup.json"),
-        "-archive",
-        &desk.name("own"),
-        "-archive-keep=1m,3m,6m",
-    ];
-    let node = Node::builder().flags(flags).start();
-    for warning in ["keep_within: the m in 6m", "-archive-keep: the m in 1m"] {
-        rq_tests::wait_until(warning, || node.log().contains(warning));
+#[test]
+fn a_node_starts_with_an_ambiguous_retention_and_reports_it() {
+    let mut desk = Desk::new();
+    let flags = |unit: &str| {
+        let config = json!({
+            "type": "file", "interval": "1s", "timestamp": true, "keep": 1, "keep_within": format!("6{unit}"),
+            "sub": { "dir": desk.path("b"), "name": "db" },
+        });
+        fs::write(desk.path("backup.json"), config.to_string()).unwrap();
+        [
+            format!("-auto-backup={}", desk.name("backup.json")),
+            format!("-archive={}", desk.name("own")),
+            format!("-archive-keep=1{unit},3{unit},6{unit}"),
+            format!("-history-keep=2{unit}"),
+        ]
+    };
+    let check = |unit| desk.run(&format!("rqd -check {} data", flags(unit).join(" ")));
+    assert_eq!(check("mo").0, 0);
+    let (code, checked) = check("m");
+    assert_eq!(code, 1);
+
+    // No rule removes a backup, not even `keep`.
+    fs::create_dir_all(desk.path("b")).unwrap();
+    let old = ["b/20200101000000_db", "b/20200102000000_db", "b/20200102000001_db"];
+    old.iter().for_each(|name| fs::write(desk.path(name), "").unwrap());
+    let node = Node::builder().flags(flags("m")).start();
+    desk.connect(&node);
+    for count in [4, 5] {
+        node.execute(&json!([format!("CREATE TABLE t{count} (a)")]).to_string());
+        rq_tests::wait_until("a backup is added", || {
+            fs::read_dir(desk.path("b")).unwrap().count() >= count
+        });
     }
+    assert!(old.iter().all(|name| desk.path(name).exists()));
+    assert!(node.get("/status?key=history.keep_seconds").json().as_u64() > Some(86_400 * 365));
+
+    let status = desk.ok("rqctl status");
+    for problem in
+        ["keep_within: the m in 6m", "-archive-keep: the m in 1m", "-history-keep: the m in 2m"]
+    {
+        assert!(checked.contains(problem) && status.contains(problem), "{checked}\n{status}");
+    }
+}
+
+#[test]
+fn an_automatic_backup_is_not_named_as_if_it_were_encrypted() {
+    let desk = Desk::new();
+    let sub = json!({ "dir": desk.path("b"), "name": "db.gz.age" });
+    let config = json!({ "type": "file", "interval": "5m", "sub": sub });
+    fs::write(desk.path("backup.json"), config.to_string()).unwrap();
+    desk.expect("rqd -check -auto-backup backup.json data", 1, "set -encrypt-to");
+    desk.ok("rqctl backup keygen key > key.pub; rqd -check -auto-backup backup.json -encrypt-to key.pub data");
 }
 
 #[test]

@@ -23,6 +23,7 @@ use std::{
 
 use rq_node::CompatibleRelease;
 use rq_security::{ClientCertificates, ServerTlsOptions};
+use rq_text::duration::ambiguous_minutes;
 
 pub use crate::cli::{LogFormat, LogLevel};
 pub use address::HostPort;
@@ -87,6 +88,8 @@ pub struct Config {
     pub compatible_with: Option<CompatibleRelease>,
     /// How long the history of writes is kept.
     pub history_keep: Duration,
+    /// The retention flags whose values are ambiguous. They do not prevent a start, but remove nothing.
+    pub retention_problems: Vec<String>,
     /// Resource limits.
     pub limits: Limits,
     /// Whether an infinite number fails the whole response, as in rqlited.
@@ -223,7 +226,8 @@ impl Config {
         rules::discovery(cli)?;
         Ok(Self {
             archive: ArchiveConfig::check(cli, &data_directory)?,
-            history_keep: non_negative("history-keep", cli.own.history_keep)?,
+            history_keep: history_keep(&cli.own.history_keep)?,
+            retention_problems: retention_problems(cli),
             check_interval: non_negative("check-interval", cli.own.check_interval)?,
             compatible_with: compatible_release(&cli.own.stay_compatible)?,
             only_check: cli.file.check.0,
@@ -258,8 +262,6 @@ impl Config {
             warnings: [
                 cluster::warnings(cli),
                 profiles::warnings(cli),
-                archive::warnings(cli),
-                history_warnings(cli),
                 compatibility_warnings(cli),
             ]
             .concat(),
@@ -288,11 +290,19 @@ fn compatibility_warnings(cli: &Cli) -> Vec<String> {
     Vec::from_iter(release.and_then(CompatibleRelease::notice))
 }
 
-/// Warns about a retention such as `6m`, which may be meant as months.
-fn history_warnings(cli: &Cli) -> Vec<String> {
-    let keep = cli.own.history_keep;
-    let is_short = keep.positive().is_some_and(|keep| keep < Duration::from_secs(3600));
-    Vec::from_iter(is_short.then(|| format!("with -history-keep {keep}, a write can be undone for less than an hour; the unit for months is mo")))
+fn history_keep(text: &str) -> Result<Duration, ConfigError> {
+    if ambiguous_minutes("-history-keep", text).is_some() {
+        return Ok(rq_text::duration::FOREVER);
+    }
+    let parsed =
+        text.parse().map_err(|error| ConfigError::fatal(format!("-history-keep: {error}")))?;
+    non_negative("history-keep", parsed)
+}
+
+fn retention_problems(cli: &Cli) -> Vec<String> {
+    let flags =
+        [("-history-keep", &cli.own.history_keep), ("-archive-keep", &cli.own.archive_keep)];
+    flags.into_iter().filter_map(|(flag, value)| ambiguous_minutes(flag, value)).collect()
 }
 
 /// Finds the data directory among the arguments after the flags.

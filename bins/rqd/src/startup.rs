@@ -148,7 +148,7 @@ async fn serve(
     rq_resolver::save();
     restore::expect(&config, &node);
     let archive = archive::start(&config, &node, &slot);
-    slot.show_setup(setup::describe(&config, &node));
+    slot.show_setup(setup::describe(&config, backups.as_ref(), &node));
     slot.fill(node.clone());
     if let Some(source) = &discovery {
         discovery::start(source, &config, &node, &slot);

@@ -54,7 +54,7 @@ pub struct OwnFlags {
     /// How long the history of writes is kept, for rqctl history and rqctl undo. Deleted rows stay
     /// readable for this long. 0 turns the history off and deletes it
     #[arg(long, value_name = "duration", default_value = "7d")]
-    pub history_keep: GoDuration,
+    pub history_keep: String,
     /// Interval between checks for damaged pages and for consistency with the voters; a node that differs
     /// from the majority repairs itself. Must be the same on all nodes. 0 disables the checks
     #[arg(long, value_name = "duration", default_value = "10s")]

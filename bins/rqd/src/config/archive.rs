@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use rq_archive::{Archive, At, Settings};
+use rq_archive::{Archive, At, Settings, Tiers};
 use rq_blob::encryption::{Identities, Recipients};
+use rq_text::duration::ambiguous_minutes;
 
 use super::{ConfigError, duration_or_never};
 use crate::cli::Cli;
@@ -55,6 +56,10 @@ impl ArchiveConfig {
             )
         };
         let tiers = |flag, text: &str| text.parse().map_err(|why| wrong(flag, text, &why));
+        let keep = match ambiguous_minutes("-archive-keep", &own.archive_keep) {
+            Some(_) => Tiers::FOREVER,
+            None => tiers("archive-keep", &own.archive_keep)?,
+        };
         let interval = duration_or_never("archive-interval", own.archive_interval)?;
         let at = (!own.archive_at.is_empty()).then(|| own.archive_at.parse()).transpose();
         let this = Self {
@@ -64,7 +69,7 @@ impl ArchiveConfig {
                     ConfigError::fatal("-archive-interval must be greater than 0")
                 })?,
                 levels: tiers("archive-levels", &own.archive_levels)?,
-                keep: Some(tiers("archive-keep", &own.archive_keep)?),
+                keep: Some(keep),
                 proof_interval: duration_or_never(
                     "archive-proof-interval",
                     own.archive_proof_interval,
@@ -122,12 +127,4 @@ impl ArchiveConfig {
             None => Ok(()),
         }
     }
-}
-
-/// Warns about a retention that may be shorter than the operator intends.
-pub(super) fn warnings(cli: &Cli) -> Vec<String> {
-    Vec::from_iter(rq_text::duration::ambiguous_minutes_warning(
-        "-archive-keep",
-        &cli.own.archive_keep,
-    ))
 }

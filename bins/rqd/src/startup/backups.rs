@@ -34,11 +34,21 @@ pub(super) fn read_with(
     let text = source.read().map_err(|error| failed(&error))?;
     let text = rq_text::decode(&text).map_err(|error| failed(&error))?;
     let mut read = parse(text, |name| env::var(name).ok()).map_err(|error| failed(&error))?;
-    if let Some(warning) = &read.retention_warning {
-        tracing::warn!(component = "uploader", "{source}: {warning}");
-    }
     read.recipients = config.archive.recipients.clone();
+    if read.recipients.is_empty() && read.destination().ends_with(rq_blob::encryption::SUFFIX) {
+        return Err(format!(
+            "failed to start auto-backups: {source}: the name ends in .age, but the backups would be \
+             in plain text: set -encrypt-to, or choose another name"
+        ));
+    }
     Ok(Some(read))
+}
+
+/// The settings of this node with an ambiguous retention, from the flags and from `-auto-backup`.
+pub(super) fn retention_problems(config: &Config, backups: Option<&BackupConfig>) -> Vec<String> {
+    let of_backups = backups.and_then(|backups| backups.retention_problem.as_ref());
+    let of_backups = of_backups.map(|problem| format!("-auto-backup: {problem}"));
+    config.retention_problems.iter().cloned().chain(of_backups).collect()
 }
 
 /// The running task that takes automatic backups.

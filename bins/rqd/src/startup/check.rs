@@ -27,7 +27,7 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
         https(config),
         internode(config),
         secret(config),
-        backups::read_with(config, |text, variable| BackupConfig::check(text, variable)).map(drop),
+        backups_and_retention(config),
         archive_directory(config),
         restore::read(config).map(drop),
         // This follows all settings that open a store.
@@ -99,6 +99,15 @@ fn users(config: &Config) -> Result<(), String> {
     let users = super::users(config.credentials.as_deref())?;
     super::warn_if_open(config, &users);
     cluster::credentials(&config.cluster.join_as, &users).map(drop)
+}
+
+/// An ambiguous retention does not prevent a start, but must be corrected all the same.
+fn backups_and_retention(config: &Config) -> Result<(), String> {
+    let read = backups::read_with(config, |text, variable| BackupConfig::check(text, variable));
+    let mut errors =
+        backups::retention_problems(config, read.as_ref().ok().and_then(Option::as_ref));
+    errors.extend(read.err());
+    if errors.is_empty() { Ok(()) } else { Err(errors.join("\n")) }
 }
 
 /// Checks that an archive in a local directory could be written.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rq_archive::Tiers;
+use rq_backup::BackupConfig;
 use rq_node::Node;
 use rq_text::duration::GoDuration;
 use serde_json::{Value, json};
@@ -11,7 +12,13 @@ use crate::config::{Config, Forming, Limits};
 
 /// Returns the `settings` that must agree among the voters, the flags of the `setup` that are in use, and the clusters that
 /// this node was `recovered_from`. The settings that affect SQL are compared through the log instead.
-pub(super) fn describe(config: &Config, node: &Node) -> Value {
+/// Also logs the problems among them.
+pub(super) fn describe(config: &Config, backups: Option<&BackupConfig>, node: &Node) -> Value {
+    let retention_problems = super::backups::retention_problems(config, backups);
+    for problem in &retention_problems {
+        tracing::warn!("{problem}");
+    }
+
     let archive = &config.archive;
     let duration = |time: Duration| GoDuration::from(time).to_string();
     let mut settings = json!({ "check-interval": duration(config.check_interval) });
@@ -36,6 +43,7 @@ pub(super) fn describe(config: &Config, node: &Node) -> Value {
             "restore-from": archive.restore.is_some(),
             "forming": forming(&config.cluster.forming),
             "stay-compatible": config.compatible_with.map(|release| release.to_string()),
+            "retention-problems": retention_problems,
             "limits": migration_limits(&config.limits),
             "adaptive-limits": adaptive_limits(&config.limits),
             "memory-bytes": config.limits.memory,

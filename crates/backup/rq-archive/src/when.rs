@@ -18,6 +18,8 @@ impl Tiers {
     pub const LEVELS: &str = "5m,1h,1d";
     /// The default retention of level 0, of level 2, and of the higher levels.
     pub const KEEP: &str = "1d,7d,30d";
+    /// A retention that keeps all files.
+    pub const FOREVER: Self = Self([rq_text::duration::FOREVER; 3]);
 }
 
 impl FromStr for Tiers {
@@ -26,9 +28,7 @@ impl FromStr for Tiers {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let times: Option<Vec<_>> = text.split(',').map(duration).collect();
         let times = times.filter(|times| times.is_sorted()).and_then(|times| times.try_into().ok());
-        times
-            .map(Self)
-            .ok_or("use three durations in ascending order, such as 30min,7d,6mo (m means minutes)")
+        times.map(Self).ok_or("use three durations in ascending order, such as 30min,7d,6mo")
     }
 }
 

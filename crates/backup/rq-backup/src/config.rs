@@ -36,7 +36,7 @@ use rq_blob::{
     encryption::{Identities, Recipients},
 };
 use rq_text::{
-    duration::{GoDuration, ambiguous_minutes_warning},
+    duration::{GoDuration, ambiguous_minutes},
     json::{Document, UnknownKey},
 };
 use serde::{
@@ -94,8 +94,8 @@ pub struct BackupConfig {
     pub(crate) store: Destination,
     /// The keys to which backups are encrypted. The file does not set them.
     pub recipients: Recipients,
-    /// A warning if the retention may be shorter than the user intends.
-    pub retention_warning: Option<String>,
+    /// Why the configured retention is ambiguous. All backups are then kept.
+    pub retention_problem: Option<String>,
 }
 
 /// The configuration of the backup that a new cluster starts with (`-auto-restore`).
@@ -325,6 +325,8 @@ impl BackupConfig {
         }
         let compress = !keys.no_compress;
         let recipients = Recipients::default();
+        let retention_problem = retention_problem(&document);
+        let keep = if retention_problem.is_some() { None } else { keep };
         Ok(Self {
             interval,
             vacuum,
@@ -334,7 +336,7 @@ impl BackupConfig {
             verify,
             store,
             recipients,
-            retention_warning: retention_warning(&document),
+            retention_problem,
         })
     }
 
@@ -344,9 +346,9 @@ impl BackupConfig {
     }
 }
 
-fn retention_warning(document: &Document) -> Option<String> {
+fn retention_problem(document: &Document) -> Option<String> {
     let text = document.read::<RetentionText>().ok()?.value;
-    ambiguous_minutes_warning("keep_within", &text.keep_within)
+    ambiguous_minutes("keep_within", &text.keep_within)
 }
 
 /// Refuses the durations of a backup that lack their unit.

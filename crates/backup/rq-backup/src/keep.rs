@@ -45,6 +45,7 @@ pub struct Keep {
     /// Keep the last backup of this many years.
     pub yearly: usize,
     /// Keep all backups from this long before the newest. Counting from now would delete them while new ones fail.
+    /// After a longer gap, the last backup before the gap stays for one more period.
     pub within: Duration,
 }
 
@@ -100,12 +101,28 @@ impl Keep {
                 }
             }
         }
+        if !self.within.is_zero() {
+            self.apply_within(backups);
+        }
+    }
+
+    fn apply_within(&self, backups: &mut [(Timestamp, &mut Vec<String>)]) {
         // After a wrong clock, the most advanced backup need not have the latest time.
-        let newest = backups.iter().map(|(time, _)| *time).max().unwrap_or_default();
+        let times: BTreeSet<_> = backups.iter().map(|(time, _)| *time).collect();
+        let is_near =
+            |later: Timestamp, time| later.duration_since(time).unsigned_abs() <= self.within;
+        let newest = times.last().copied().unwrap_or_default();
+
+        // A clock that is far ahead makes all earlier backups look old at once.
+        let oldest_within =
+            times.iter().copied().find(|time| is_near(newest, *time)).unwrap_or(newest);
+        let last_before = times.range(..oldest_within).next_back().copied();
+
         for (time, reasons) in backups {
-            if !self.within.is_zero() && newest.duration_since(*time).unsigned_abs() <= self.within
-            {
+            if is_near(newest, *time) {
                 reasons.push("within".to_owned());
+            } else if last_before == Some(*time) && !is_near(oldest_within, *time) {
+                reasons.push("last before a gap".to_owned());
             }
         }
     }
@@ -114,6 +131,27 @@ impl Keep {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_last_backup_before_a_gap_stays_for_one_more_period() {
+        let keep = Keep { within: Duration::from_hours(30 * 24), ..Keep::default() };
+        for (days, expected) in [
+            (&[1, 2, 3, 368][..], &[3, 368][..]),
+            (&[3, 368, 380, 398], &[3, 368, 380, 398]),
+            (&[3, 368, 380, 399], &[380, 399]),
+            (&[1, 20, 40, 60], &[40, 60]),
+        ] {
+            let candidate = |day: &i64| RetentionCandidate {
+                time: Timestamp::from_second(day * 86_400).unwrap(),
+                series: (),
+                is_complete: true,
+            };
+            let backups: Vec<_> = days.iter().map(candidate).collect();
+            let decisions = days.iter().zip(keep.reasons(&backups, Timestamp::MAX));
+            let kept = decisions.filter(|(_, reasons)| !reasons.is_empty()).map(|(day, _)| *day);
+            assert_eq!(kept.collect::<Vec<_>>(), expected);
+        }
+    }
 
     #[test]
     fn a_backup_from_the_future_displaces_nothing() {

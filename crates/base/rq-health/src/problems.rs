@@ -63,6 +63,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     problems.extend(without_archive(cluster).map(|it| it.rated(Check::Backups, Severity::Warning)));
     problems.extend(settings::differences(cluster));
     problems.extend(local_time::problem(cluster));
+    problems.extend(cluster.members.iter().flat_map(ambiguous_retention));
     problems.extend(certificates::problems(cluster));
     if cluster.votes(None).voters == 2 {
         problems.push(
@@ -104,6 +105,17 @@ fn different_users(cluster: &Cluster) -> Option<Problem> {
     );
     let problem = Problem::new(what, "copy the same -auth file to every node");
     (groups.len() > 1).then(|| problem.rated(Check::Auth, Severity::Warning))
+}
+
+/// Reports the settings of a member that remove nothing, because their retention is ambiguous.
+fn ambiguous_retention(member: &Member) -> impl Iterator<Item = Problem> {
+    let state = member.state.as_ref().ok();
+    let messages = state.and_then(|state| state.document["setup"]["retention-problems"].as_array());
+    messages.into_iter().flatten().filter_map(|message| {
+        let what = format!("node {}: {}", member.node.id, message.as_str()?);
+        let problem = Problem::new(what, "correct the value, and restart the node");
+        Some(problem.rated(Check::Backups, Severity::Warning))
+    })
 }
 
 /// Reports voters that are not configured with the archive that others write.

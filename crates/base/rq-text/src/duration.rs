@@ -126,19 +126,23 @@ impl FromStr for GoDuration {
     }
 }
 
-/// Returns a warning if the value of a retention `setting` has an `m` that could mean months, as it does in restic.
-/// `value` is one valid duration, or several separated by commas. The `m` in `1h30m` or `5m30s` is not ambiguous.
-pub fn ambiguous_minutes_warning(setting: &str, value: &str) -> Option<String> {
+/// The retention that applies while the configured one is [ambiguous](ambiguous_minutes): the longest duration.
+pub const FOREVER: Duration = Duration::from_nanos(i64::MAX.unsigned_abs());
+
+/// Returns an error message if the value of a retention `setting` has an `m` that could mean months, as it does in restic.
+/// `value` is one duration, or several separated by commas. The `m` in `1h30m`, `5m30s` or `0m` is not ambiguous.
+pub fn ambiguous_minutes(setting: &str, value: &str) -> Option<String> {
     let is_ambiguous = |duration: &&str| {
         let units = || duration.split(|c: char| !c.is_alphabetic());
         units().find(|unit| matches!(*unit, "m" | "h")) == Some("m")
             && units().all(|unit| matches!(unit, "" | "m" | "h" | "d"))
+            && duration.parse().is_ok_and(|parsed: GoDuration| parsed.positive().is_some())
     };
     let duration = value.split(',').map(str::trim).find(is_ambiguous)?;
     let [minutes, months] = ["min", "mo"].map(|unit| duration.replace('m', unit));
     Some(format!(
-        "{setting}: the m in {duration} means minutes, and older data is deleted. Write {months} for months, or \
-         {minutes} for minutes"
+        "{setting}: the m in {duration} could mean months or minutes, so nothing is removed by age. \
+         Write {months} for months, or {minutes} for minutes"
     ))
 }
 
@@ -360,10 +364,10 @@ mod tests {
         assert_eq!("6min".parse::<GoDuration>(), "6m".parse());
         assert_eq!("2mo1d".parse::<GoDuration>(), "63d".parse());
         for value in ["6m", "1m15d", "6m12h", "1s, 3m,1d"] {
-            assert!(ambiguous_minutes_warning("keep", value).is_some(), "{value}");
+            assert!(ambiguous_minutes("keep", value).is_some(), "{value}");
         }
-        for value in ["6min", "6mo", "6ms", "1h30m", "5m30s", "1mo5m", "1d,7d,30d"] {
-            assert_eq!(ambiguous_minutes_warning("keep", value), None, "{value}");
+        for value in ["6min", "6mo", "6ms", "1h30m", "5m30s", "1mo5m", "0m", "m", "1d,7d,30d"] {
+            assert_eq!(ambiguous_minutes("keep", value), None, "{value}");
         }
     }
 

@@ -189,7 +189,7 @@ pub struct BackupPrune {
     /// Keep one backup per year, for this many years that have backups
     #[arg(long, value_name = "NUMBER", group = "rules")]
     pub keep_yearly: Option<usize>,
-    /// Keep all backups from this long before the newest one, like 90min, 36h, 7d or 6mo; m means minutes
+    /// Keep all backups from this long before the newest one, like 90min, 36h, 7d or 6mo
     #[arg(long, value_name = "TIME", value_parser = keep_within, group = "rules")]
     pub keep_within: Option<Retention<Duration>>,
 }

@@ -3,34 +3,40 @@
 use std::time::Duration;
 
 use rq_archive::Tiers;
-use rq_terminal::{settings::duration, terminal::warn};
-use rq_text::duration::ambiguous_minutes_warning;
+use rq_terminal::{
+    failure::{Exit, Failure},
+    settings::duration,
+};
+use rq_text::duration::{FOREVER, ambiguous_minutes};
 
 /// One or several retention periods.
+///
+/// An ambiguous value is no error of the command line, so that a job's hook runs, and a watcher starts.
 #[derive(Clone, Debug)]
 pub struct Retention<Period> {
-    /// How long data is kept.
+    /// How long data is kept; without limit if there is a `problem`.
     pub period: Period,
-    /// The warning about an `m` that could mean months.
-    warning: Option<String>,
+    /// The message about an `m` that could mean months.
+    pub(crate) problem: Option<String>,
 }
 
 impl<Period> Retention<Period> {
-    /// Prints a warning if the user may have meant months instead of minutes, and returns whether it did.
-    pub(crate) fn warn_if_ambiguous(&self) -> bool {
-        self.warning.as_deref().inspect(|warning| warn(warning)).is_some()
+    /// Refuses a value in which the user may have meant months instead of minutes.
+    pub(crate) fn check(&self) -> Result<(), Failure> {
+        self.problem.as_ref().map_or(Ok(()), |problem| Err(Failure::new(Exit::Usage, problem)))
     }
 }
 
 /// Parses `--keep-within`.
 pub(super) fn keep_within(text: &str) -> Result<Retention<Duration>, String> {
-    Ok(Retention {
-        period: duration(text)?,
-        warning: ambiguous_minutes_warning("--keep-within", text),
-    })
+    let problem = ambiguous_minutes("--keep-within", text);
+    let period = if problem.is_some() { FOREVER } else { duration(text)? };
+    Ok(Retention { period, problem })
 }
 
 /// Parses `--keep`.
 pub(super) fn keep_tiers(text: &str) -> Result<Retention<Tiers>, &'static str> {
-    Ok(Retention { period: text.parse()?, warning: ambiguous_minutes_warning("--keep", text) })
+    let problem = ambiguous_minutes("--keep", text);
+    let period = if problem.is_some() { Tiers::FOREVER } else { text.parse()? };
+    Ok(Retention { period, problem })
 }

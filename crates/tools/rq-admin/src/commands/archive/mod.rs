@@ -50,7 +50,7 @@ pub async fn run(context: &Context, command: cli::Archive) -> Result<u8, Failure
             }
         }
         Command::Prune { archive, keep } => {
-            keep.warn_if_ambiguous();
+            keep.check()?;
             retention::prune(context, list(context, &archive).await?, keep.period).await
         }
         Command::Hold { archive, name, at } => {

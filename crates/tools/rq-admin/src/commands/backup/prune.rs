@@ -29,6 +29,9 @@ struct RetentionDecision {
 
 /// `backup prune`.
 pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), Failure> {
+    if let Some(within) = &args.keep_within {
+        within.check()?;
+    }
     let place = &args.place;
     let copies = catalog::inventory(&Directory::of(&args.place)?).await?.with_warnings();
     if copies.is_empty() {
@@ -57,9 +60,6 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     if is_for_people && !context.global.quiet {
         // Show the list before asking for confirmation.
         terminal::print(terminal::printable(&report(&decisions, false).text).as_bytes())?;
-    }
-    if let Some(within) = &args.keep_within {
-        within.warn_if_ambiguous();
     }
     if !context.global.dry_run && !old.is_empty() {
         let change = format!("This permanently removes {count} ({bytes}) from {place}");

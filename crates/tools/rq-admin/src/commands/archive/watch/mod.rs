@@ -69,13 +69,11 @@ pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<u8, 
         .map_err(not_started)?;
     // Fail at once on a wrong bucket or key. Later outages of the store are tolerated.
     blocking(&archive, Archive::proof).await.map_err(not_started)?;
-    let asks = !args.once && args.keep.warn_if_ambiguous() && terminal::can_ask();
+    if let Some(problem) = &args.keep.problem {
+        terminal::warn(problem);
+    }
     let route = format!("{} to {archive}", args.path.display());
-    if !context.agree(
-        &format!("This archives {route}"),
-        asks.then_some(&terminal::Danger::Moderate),
-        &[],
-    )? {
+    if !context.agree(&format!("This archives {route}"), None, &[])? {
         return Ok(0);
     }
     interruption::set_remainder("nothing was archived");
@@ -196,7 +194,7 @@ async fn run(
         Err(failure) if code != 0 => terminal::warn(&failure.message),
         finished => finished?,
     }
-    if let Some(heartbeat) = heartbeat.filter(|_| args.once && monitor.state().is_well()) {
+    if let Some(heartbeat) = heartbeat.filter(|_| args.once && is_well(args, &monitor)) {
         heartbeat.send().await.unwrap_or_else(|message| terminal::warn(&message));
     }
     Ok(code)
@@ -249,6 +247,11 @@ async fn until_end(
     Ok(0)
 }
 
+/// Whether a heartbeat may report that all is well.
+fn is_well(args: &ArchiveWatch, monitor: &Monitor) -> bool {
+    args.keep.problem.is_none() && monitor.state().is_well()
+}
+
 /// Serves the metrics and sends heartbeats.
 async fn serve(
     args: &ArchiveWatch,
@@ -258,7 +261,7 @@ async fn serve(
 ) -> Infallible {
     let heartbeats = async {
         let Some(heartbeat) = heartbeat else { return pending().await };
-        heartbeat.run(|| async { monitor.state().is_well() }, terminal::warn).await
+        heartbeat.run(|| async { is_well(args, monitor) }, terminal::warn).await
     };
     tokio::select! {
         never = heartbeats => never,
