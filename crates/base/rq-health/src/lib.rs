@@ -15,7 +15,7 @@ mod impairment;
 pub mod jobs;
 pub mod latency;
 pub mod links;
-mod local_time;
+pub mod local_time;
 pub mod mounts;
 mod problem;
 mod problems;

@@ -2,7 +2,8 @@
 
 use crate::{Check, Cluster, Member, Problem, Severity};
 
-pub(crate) fn problem(cluster: &Cluster) -> Option<Problem> {
+/// The problem, if any member uses the zone and any voter has another. `rqctl status` then fails.
+pub fn problem(cluster: &Cluster) -> Option<Problem> {
     let flag = |member: &Member, name: &str| {
         member.state.as_ref().ok()?.document["local_time"][name].as_bool()
     };
@@ -21,7 +22,8 @@ pub(crate) fn problem(cluster: &Cluster) -> Option<Problem> {
         "SQL uses 'localtime' or 'utc', but the cluster's time zone is not that of these voters: {}",
         ids.join(", ")
     );
-    let advice = "start all voters with the same TZ. The cluster adopts that zone once they are all \
-                  reachable and upgraded, without -stay-compatible: rqctl manual sql";
-    Some(Problem::new(what, advice).rated(Check::Health, Severity::Warning))
+    let advice = "start all voters with the same TZ, as with rqctl node roll --accept settings. The \
+                  cluster adopts that zone once they are all reachable and upgraded, without \
+                  -stay-compatible: rqctl manual sql";
+    Some(Problem::new(what, advice).rated(Check::Settings, Severity::Warning))
 }

@@ -91,7 +91,8 @@ async fn request_verdict(client: &Client, cluster: &Cluster) -> Option<Verdict> 
     (verdict.leader.as_ref() == cluster.leader().map(|leader| &leader.node.id)).then_some(verdict)
 }
 
-/// Prints the status once, then fails if there is no leader, or if a cluster secret is waived.
+/// Prints the status once, then fails if there is no leader, if a cluster secret is waived, or if SQL
+/// uses another time zone than that of the voters.
 async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     let (cluster, verdict) = collect(client).await?;
     if cluster.leader().is_none()
@@ -102,7 +103,7 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     context.print(&context.with_profile_reminder(report(&cluster, &verdict)))?;
     match verdict.problems.into_iter().next() {
         Some(worst) if cluster.leader().is_none() => Err(Failure::new(Exit::NotReady, worst.what)),
-        _ => require_enforced_secret(&cluster),
+        _ => require_enforced_secret(&cluster).and_then(|()| require_voters_zone(&cluster)),
     }
 }
 
@@ -112,6 +113,16 @@ fn require_enforced_secret(cluster: &Cluster) -> Result<(), Failure> {
     let mut warnings = states.flat_map(|state| &state.warnings);
     match warnings.find(|warning| warning.kind == WarningKind::SecretWaived) {
         Some(warning) => Err(Failure::new(Exit::Invalid, warning.text.clone())),
+        None => Ok(()),
+    }
+}
+
+/// Fails while statements compute local times that `sqlite3` on some voter would not.
+fn require_voters_zone(cluster: &Cluster) -> Result<(), Failure> {
+    match rq_health::local_time::problem(cluster) {
+        Some(problem) => {
+            Err(Failure::new(Exit::Invalid, format!("{}; give them all the same TZ", problem.what)))
+        }
         None => Ok(()),
     }
 }
