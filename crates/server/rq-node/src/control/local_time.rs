@@ -4,7 +4,7 @@
 //! has another zone polls the voters, and records that zone once they all agree ([`is_agreed`]).
 //! Until then the recorded zone holds, and no statement fails.
 //!
-//! The first leader of a new cluster makes one poll before it serves SQL
+//! The first leader of a new or restarted cluster makes one poll before it serves SQL
 //! ([`Writes::awaits_zone`](crate::serving::write::Writes::awaits_zone)).
 
 use std::{
@@ -79,13 +79,19 @@ async fn check(node: &Maintainer) -> bool {
         return true;
     }
 
+    let has_other_leader =
+        consensus.leader().is_some_and(|leader| leader.id != node.base.identity.name);
+    if !has_other_leader && !consensus.leads() {
+        return false;
+    }
+
     if !readers.local_time().is_used() {
         // If the schema cannot be read, the next check tries again.
         drop(readers.find_local_time_in_schema());
     }
 
     // Another leader has decided if the database has applied any command.
-    if !consensus.leads() {
+    if has_other_leader {
         let state = readers.page_reader().and_then(|mut pages| pages.begin());
         return state.is_ok_and(|snapshot| snapshot.state.rules > OLDEST_RULES);
     }
