@@ -113,13 +113,6 @@ pub(crate) fn setting(sql: &str) -> Option<&'static str> {
     SETTINGS.into_iter().find(|setting| is_pragma && name.is_word(setting))
 }
 
-/// Whether a statement creates a temporary object, which lasts only for its request.
-pub(crate) fn makes_temporary(sql: &str) -> bool {
-    let mut words = tokens(sql).filter(Token::is_significant);
-    words.next().is_some_and(|word| word.is_word("create"))
-        && words.next().is_some_and(|word| word.is_word("temp") || word.is_word("temporary"))
-}
-
 /// Returns the name of the function, such as `changes()`, with which a statement reads the effects of earlier
 /// statements in its request. DDL only mentions such functions, and is ignored.
 pub(crate) fn counter(sql: &str) -> Option<&'static str> {
@@ -278,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn session_pragmas_and_temporary_objects_are_recognized() {
+    fn session_pragmas_are_recognized() {
         for (sql, expected) in [
             ("PRAGMA foreign_keys = ON", Some("foreign_keys")),
             ("pragma main.recursive_triggers(1);", Some("recursive_triggers")),
@@ -289,8 +282,6 @@ mod tests {
         ] {
             assert_eq!(setting(sql), expected, "{sql}");
         }
-        assert!(makes_temporary("CREATE /* x */ TEMP TABLE t(a)"));
-        assert!(!makes_temporary("CREATE TABLE temp(a)"));
     }
 
     #[test]

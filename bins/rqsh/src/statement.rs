@@ -106,7 +106,7 @@ impl Shell {
             if !is_live {
                 return self.queue(statement);
             }
-        } else if sql::makes_temporary(text) {
+        } else if rq_sql::classify::creates_temporary(text) {
             let message = "temporary objects last for one request, and this statement would be sent alone: put BEGIN before \
                            it and COMMIT after the statements that use it";
             return Err(Failure::new(Exit::Usage, message));

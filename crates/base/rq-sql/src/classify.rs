@@ -92,6 +92,10 @@ const WAL_ONLY: &str = "disallowed pragma: journal_mode: the database stays in W
 
 const NO_CHECKPOINTS: &str = "disallowed pragma: wal_checkpoint: the node checkpoints by itself";
 
+/// The [`Refusal`] of `PRAGMA secure_delete`.
+pub const NO_SECURE_DELETE: &str = "disallowed pragma: secure_delete: it would erase nothing, and nothing was run. \
+    To erase rows, delete them, run VACUUM and then rqctl history forget, which lists the remaining copies";
+
 /// Keywords SQLite does not accept as a name without quotes, sorted.
 const RESERVED: [&str; 58] = [
     "add",
@@ -200,12 +204,12 @@ pub fn kind(sql: &str) -> Kind<'_> {
 pub enum Refusal {
     /// A statement asks for another file.
     OtherFile(&'static str),
-    /// A PRAGMA asks for another journal mode, or for a checkpoint.
+    /// A PRAGMA asks for another journal mode, a checkpoint, or secure deletion.
     Pragma(&'static str),
 }
 
 /// Why a text is refused as a whole, before any of it runs: a statement in it asks for other files (ATTACH, DETACH, VACUUM
-/// INTO), for another `journal_mode` than WAL, or for a checkpoint.
+/// INTO), for another `journal_mode` than WAL, for a checkpoint, or for `secure_delete`.
 ///
 /// Decided by tokens: white space, comments, quotes, a schema, EXPLAIN, the form with parentheses
 /// and the position in the text make no difference.
@@ -236,6 +240,35 @@ pub fn refusal(sql: &str) -> Option<Refusal> {
         }
     }
     None
+}
+
+/// The name and the value, without quotes, of a PRAGMA that has a value.
+pub fn pragma_assignment(sql: &str) -> Option<(Cow<'_, str>, Cow<'_, str>)> {
+    let mut reader = Reader::new(sql);
+    if !reader.take_word("pragma") {
+        return None;
+    }
+    let name = reader.qualified()?.name;
+    let value = reader.argument()??.trim_start_matches('+').trim_start();
+    let unquoted = tokens(value).next().and_then(|token| token.name());
+    reader.is_at_end().then(|| (name, unquoted.unwrap_or(value.into())))
+}
+
+/// Whether a statement creates a table, view, index or trigger in the schema `temp`.
+pub fn creates_temporary(sql: &str) -> bool {
+    let mut reader = Reader::new(sql);
+    if !reader.take_word("create") {
+        return false;
+    }
+    if reader.take_word("temp") || reader.take_word("temporary") {
+        return true;
+    }
+    for keyword in ["unique", "virtual", "table", "view", "index", "trigger", "if", "not", "exists"]
+    {
+        reader.take_word(keyword);
+    }
+    let schema = reader.qualified().and_then(|target| target.schema);
+    schema.is_some_and(|schema| schema.eq_ignore_ascii_case("temp"))
 }
 
 /// Whether one of the words that [`refusal`] looks for occurs. Cheap: most texts have none.
@@ -426,6 +459,13 @@ impl<'a> Reader<'a> {
         let sets = self.take_if(|token| token.kind == TokenKind::OpenParenthesis)
             || self.take_operator("=")
             || self.take_operator("==");
+        if sets && name.eq_ignore_ascii_case("secure_delete") {
+            let value = self.next_of_statement()?;
+            let value = value.name().unwrap_or(value.text.into());
+            let is_off =
+                ["0", "off", "no", "false"].iter().any(|off| value.eq_ignore_ascii_case(off));
+            return (!is_off).then_some(NO_SECURE_DELETE);
+        }
         if !sets || !name.eq_ignore_ascii_case("journal_mode") {
             return None;
         }

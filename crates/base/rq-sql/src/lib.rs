@@ -29,10 +29,12 @@ pub mod token;
 
 pub mod access;
 pub mod batch;
+pub mod calls;
 pub mod classify;
 pub mod export;
 pub mod literal;
 pub mod messages;
+pub mod parameters;
 pub mod schema;
 pub mod split;
 pub mod sqlite_messages;

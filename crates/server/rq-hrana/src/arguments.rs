@@ -1,40 +1,8 @@
-//! Finds the parameters of a statement, and binds arguments to their positions.
+//! Binds arguments to the positions of a statement's parameters.
 
-use std::collections::BTreeSet;
-
-use rq_sql::{
-    Value,
-    classify::begins_with,
-    token::{TokenKind, tokens},
-};
+use rq_sql::{Value, classify::begins_with, parameters::parameters};
 
 use crate::{failure::HranaError, request::Stmt};
-
-/// The highest number of a parameter (`SQLITE_MAX_VARIABLE_NUMBER`).
-const NUMBER_MAX: usize = 32_766;
-
-/// The names of a statement's parameters by position, with their prefixes, as SQLite numbers them. `?`, and a number
-/// that is left out, have no name.
-pub(crate) fn parameters(sql: &str) -> Vec<Option<&str>> {
-    let mut names = Vec::new();
-    if !sql.bytes().any(|byte| matches!(byte, b'?' | b':' | b'@' | b'$' | b'#')) {
-        return names;
-    }
-    let mut seen_names = BTreeSet::new();
-    for token in tokens(sql).filter(|token| token.kind == TokenKind::Variable) {
-        match token.text.strip_prefix('?').map(|digits| (digits, digits.parse::<usize>())) {
-            Some(("", _)) => names.push(None),
-            Some((_, Ok(number @ 1..=NUMBER_MAX))) => {
-                names.resize(names.len().max(number), None);
-                names[number - 1].get_or_insert(token.text);
-            }
-            // SQLite rejects the number.
-            Some(_) => {}
-            None => names.extend(seen_names.insert(token.text).then_some(Some(token.text))),
-        }
-    }
-    names
-}
 
 /// The values of the parameters of `sql`, by position.
 pub(crate) fn bind(sql: &str, stmt: &Stmt) -> Result<Vec<Value>, HranaError> {
@@ -99,15 +67,6 @@ mod tests {
         let named = named.iter().map(|(name, value)| ((*name).to_owned(), Value::Integer(*value)));
         let stmt = Stmt { args, named_args: named.collect(), ..Stmt::new(sql) };
         bind(sql, &stmt).map_err(|failure| failure.code)
-    }
-
-    #[test]
-    fn parameters_are_numbered_as_in_sqlite() {
-        assert_eq!(
-            parameters("SELECT ?, :a, ?5, '?', :a, @a, ?2, ?1, ? -- :b"),
-            [Some("?1"), Some(":a"), None, None, Some("?5"), Some("@a"), None]
-        );
-        assert_eq!(parameters("SELECT ?0, ?99999999999999999999999"), []);
     }
 
     #[test]

@@ -6,7 +6,6 @@ use rq_sql::classify::begins_with;
 
 use crate::{
     Limits,
-    arguments::parameters,
     batch::{self, StepOutput},
     encode::Json,
     failure::HranaError,
@@ -99,7 +98,7 @@ async fn describe(runner: &mut Runner<'_>, sql: &Sql, json: &mut Json) -> Result
     let columns = runner.describe(&sql).await?;
     json.attempt(|json| {
         open(json, "describe").raw(r#","result":{"params":["#);
-        for name in parameters(&sql) {
+        for name in rq_sql::parameters::parameters(&sql) {
             json.write_separator().raw(r#"{"name":"#).put(&name).raw("}");
         }
         json.raw(r#"],"cols":"#).columns(&columns);

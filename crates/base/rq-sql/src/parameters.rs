@@ -1,0 +1,117 @@
+//! Finds the parameters of SQL statements, and those that a request leaves without a value.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    Parameter, Statement,
+    split::{has_several, statements},
+    token::{TokenKind, tokens},
+};
+
+/// The highest number of a parameter (`SQLITE_MAX_VARIABLE_NUMBER`).
+const NUMBER_MAX: usize = 32_766;
+
+/// The names of a statement's parameters by position, with their prefixes, as SQLite numbers them. `?`, and a number
+/// that is left out, have no name.
+pub fn parameters(sql: &str) -> Vec<Option<&str>> {
+    let mut names = Vec::new();
+    if !sql.bytes().any(|byte| matches!(byte, b'?' | b':' | b'@' | b'$' | b'#')) {
+        return names;
+    }
+    let mut seen_names = BTreeSet::new();
+    for token in tokens(sql).filter(|token| token.kind == TokenKind::Variable) {
+        match token.text.strip_prefix('?').map(|digits| (digits, digits.parse::<usize>())) {
+            Some(("", _)) => names.push(None),
+            Some((_, Ok(number @ 1..=NUMBER_MAX))) => {
+                names.resize(names.len().max(number), None);
+                names[number - 1].get_or_insert(token.text);
+            }
+            // SQLite rejects the number.
+            Some(_) => {}
+            None => names.extend(seen_names.insert(token.text).then_some(Some(token.text))),
+        }
+    }
+    names
+}
+
+/// The first parameter to which the engine would bind none of the statement's values, as it is written in the SQL.
+///
+/// Returns `None` where the engine has its own error: for too few values, and for an invalid name.
+pub fn without_value(statement: &Statement) -> Option<String> {
+    // Positional values leave no gap.
+    let names: BTreeSet<_> = statement.parameters.iter().filter_map(name_of).collect();
+    if names.is_empty() || names.iter().any(|name| !name.starts_with(char::is_alphabetic)) {
+        return None;
+    }
+
+    // Each statement of the string takes one value per parameter, and sees all named values.
+    let mut values = statement.parameters.as_slice();
+    for span in statements(&statement.sql) {
+        let parameters = parameters(span.text);
+        let (own, rest) = values.split_at_checked(parameters.len())?;
+        values = rest;
+        for (index, (parameter, value)) in parameters.into_iter().zip(own).enumerate() {
+            let name = parameter.and_then(|parameter| parameter.strip_prefix([':', '@', '$']));
+            if name_of(value).is_some() && !name.is_some_and(|name| names.contains(name)) {
+                return Some(parameter.map_or_else(|| format!("?{}", index + 1), str::to_owned));
+            }
+        }
+    }
+    None
+}
+
+/// A name that has different values in a string of several statements. Every statement sees all named values, so the
+/// engine would give one statement the value of another.
+pub fn ambiguous_name(statement: &Statement) -> Option<&str> {
+    let mut values = BTreeMap::new();
+    let name = statement.parameters.iter().find_map(|parameter| {
+        let name = name_of(parameter)?;
+        (*values.entry(name).or_insert(&parameter.value) != &parameter.value).then_some(name)
+    })?;
+    has_several(&statement.sql).then_some(name)
+}
+
+/// The name by which a value is bound. An empty name makes it positional.
+fn name_of(value: &Parameter) -> Option<&str> {
+    value.name.as_deref().filter(|name| !name.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Value;
+
+    #[test]
+    fn parameters_are_numbered_as_in_sqlite() {
+        assert_eq!(
+            parameters("SELECT ?, :a, ?5, '?', :a, @a, ?2, ?1, ? -- :b"),
+            [Some("?1"), Some(":a"), None, None, Some("?5"), Some("@a"), None]
+        );
+        assert_eq!(parameters("SELECT ?0, ?99999999999999999999999"), []);
+    }
+
+    #[test]
+    fn a_parameter_needs_a_value_of_its_name_or_at_its_position() {
+        // An empty name is that of a positional value.
+        for (sql, names, expected) in [
+            ("SELECT :a, @b, $c, :a", &["c", "b", "a", "unused"][..], None),
+            ("SELECT :a, ?, ':x' -- :y", &["a", ""], None),
+            ("SELECT :a, :b", &["", "b"], None),
+            ("SELECT :a; SELECT :b", &["b", "a"], None),
+            ("SELECT :a, :b", &["a"], None),
+            ("SELECT :a", &[":a"], None),
+            ("SELECT :email", &["Email"], Some(":email")),
+            ("SELECT @a, $b", &["a", "c"], Some("$b")),
+            ("SELECT ?, :a", &["a", ""], Some("?1")),
+            ("SELECT ?1", &["a"], Some("?1")),
+            ("SELECT #a", &["a"], Some("#a")),
+            ("SELECT :a; SELECT :b", &["a", "a"], Some(":b")),
+        ] {
+            let value =
+                |name: &&str| Parameter { name: Some((*name).to_owned()), value: Value::Null };
+            let statement =
+                Statement { sql: sql.to_owned(), parameters: names.iter().map(value).collect() };
+            assert_eq!(without_value(&statement).as_deref(), expected, "{sql}");
+        }
+    }
+}
