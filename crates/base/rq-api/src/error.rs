@@ -82,7 +82,7 @@ codes! {
     ReadOnly "read_only" 200 [403] NotDone false
         "A write was sent to an endpoint that only reads. Use /db/execute or /db/request."
     BadParameters "bad_parameters" 200 NotDone false
-        "The parameters do not match the statement: there are too few, or a name is invalid."
+        "The parameters do not match the statement: one has no value, or a name is invalid."
     BudgetExceeded "budget_exceeded" 200 NotDone false
         "The statement would take more steps or disk space than one request may. Split it, or raise the limit."
     ResultTooLarge "result_too_large" 200 Unknown false

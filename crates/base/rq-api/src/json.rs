@@ -1,4 +1,4 @@
-//! Writes JSON into a buffer, byte for byte as Go's encoder does.
+//! Writes JSON into a buffer, byte for byte as Go's encoder does, except that U+0085 is escaped.
 //!
 //! It writes only strings, numbers and indentation; callers are responsible for the order of values. It must not
 //! allocate per value.
@@ -6,7 +6,7 @@
 /// What [`indent`] repeats per level.
 const INDENTATION: &[u8] = b"    ";
 
-/// Writes text as a JSON string. `<`, `>`, `&`, U+2028 and U+2029 are escaped; every byte that is
+/// Writes text as a JSON string. `<`, `>`, `&` and all line separators are escaped; every byte that is
 /// not part of valid UTF-8 becomes `\ufffd`.
 pub(crate) fn write_string(out: &mut Vec<u8>, text: &[u8]) {
     out.reserve(text.len() + 2);
@@ -20,7 +20,7 @@ pub(crate) fn write_string(out: &mut Vec<u8>, text: &[u8]) {
     out.push(b'"');
 }
 
-/// Whether a byte of valid UTF-8 can need an escape. 0xE2 begins U+2028 and U+2029.
+/// Whether a byte of valid UTF-8 can need an escape. 0xC2 begins U+0085, and 0xE2 begins U+2028 and U+2029.
 const SPECIAL: [bool; 256] = {
     let mut special = [false; 256];
     let mut byte = 0;
@@ -33,6 +33,7 @@ const SPECIAL: [bool; 256] = {
     special[b'<' as usize] = true;
     special[b'>' as usize] = true;
     special[b'&' as usize] = true;
+    special[0xC2] = true;
     special[0xE2] = true;
     special
 };
@@ -43,16 +44,18 @@ fn write_escaped(out: &mut Vec<u8>, text: &[u8]) {
         if !SPECIAL[usize::from(byte)] {
             continue;
         }
-        let separator = match text.get(position + 1..position + 3) {
-            Some(&[0x80, last @ (0xA8 | 0xA9)]) if byte == 0xE2 => Some(last),
-            _ if byte == 0xE2 => continue,
+        let separator: Option<(&[u8], usize)> = match text[position..] {
+            [0xC2, 0x85, ..] => Some((b"\\u0085", 2)),
+            [0xE2, 0x80, 0xA8, ..] => Some((b"\\u2028", 3)),
+            [0xE2, 0x80, 0xA9, ..] => Some((b"\\u2029", 3)),
+            [0xC2 | 0xE2, ..] => continue,
             _ => None,
         };
         out.extend_from_slice(&text[written..position]);
         written = position + 1;
-        if let Some(last) = separator {
-            out.extend_from_slice(if last == 0xA8 { b"\\u2028" } else { b"\\u2029" });
-            written = position + 3;
+        if let Some((escape, length)) = separator {
+            out.extend_from_slice(escape);
+            written = position + length;
             continue;
         }
         match byte {
@@ -218,7 +221,7 @@ fn new_line(out: &mut Vec<u8>, depth: usize) {
 }
 
 /// The length of a JSON string after its opening quote, with the closing quote.
-fn string_length(text: &[u8]) -> usize {
+pub(crate) fn string_length(text: &[u8]) -> usize {
     let mut position = 0;
     while let Some(&byte) = text.get(position) {
         match byte {
@@ -254,6 +257,7 @@ mod tests {
             (b"<a>&", r#""\u003ca\u003e\u0026""#),
             ("\u{2027}\u{2028}\u{2029}\u{202a}€".as_bytes(), "\"\u{2027}\\u2028\\u2029\u{202a}€\""),
             ("é😀\u{fffd}".as_bytes(), "\"é😀\u{fffd}\""),
+            ("\u{85}\u{a0}".as_bytes(), "\"\\u0085\u{a0}\""),
             (b"a\xffb", r#""a\ufffdb""#),
             (b"\xe2\x80", r#""\ufffd\ufffd""#),
             (b"\xf0\x9f\x98x", r#""\ufffd\ufffd\ufffdx""#),

@@ -1,7 +1,7 @@
 //! Parses the query string: decoding, validation, and the typed parameters.
 //!
 //! Validation is the same for every path. If a key is repeated, its first value counts; unknown keys are ignored; a
-//! flag is true when its key is present, whatever its value.
+//! flag is true when its key is present, whatever its value. `atomic`, which rqlite-js sends, means `transaction`.
 
 mod encode;
 
@@ -99,7 +99,7 @@ pub struct Params {
 pub enum Level {
     /// This node's database as it is.
     None,
-    /// The leader's database, without confirming its leadership. Also used for an unknown level.
+    /// The leader's database, without confirming its leadership.
     #[default]
     Weak,
     /// Sees everything acknowledged before the read began.
@@ -123,7 +123,7 @@ pub enum NodesVersion {
 /// The format of a backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum BackupFormat {
-    /// The database file. Also used for an unknown format.
+    /// The database file.
     #[default]
     Binary,
     /// A SQL dump.
@@ -162,6 +162,12 @@ pub enum ParamsError {
     /// `q` is present but empty.
     #[error("query parameter not set")]
     EmptyQuery,
+    /// `level` names no read level.
+    #[error("unknown level {0:?}; use none, weak, linearizable, strong or auto")]
+    Level(String),
+    /// `fmt` names no format of backups.
+    #[error("unknown fmt {0:?}; use binary, sql or delete")]
+    Format(String),
 }
 
 /// How long to wait for other nodes unless `timeout` says otherwise.
@@ -223,7 +229,7 @@ impl Params {
     ///
     /// # Errors
     /// The first violation, in a fixed order: semicolons, escapes from left to right,
-    /// `freshness_strict`, durations, integers, `q`.
+    /// `freshness_strict`, durations, integers, `q`, `level`, `fmt`.
     pub fn parse(query: &str) -> Result<Self, ParamsError> {
         let mut params = Self::default();
         if query.is_empty() {
@@ -258,14 +264,16 @@ impl Params {
             params.is_query_broken = query.contains('\u{fffd}') && is_broken(values.raw("q"))?;
         }
         params.set_flags(&values);
-        params.set_choices(&values);
+        params.set_choices(&values)?;
         Ok(params)
     }
 
     fn set_flags(&mut self, values: &Values<'_>) {
         self.pretty = values.has("pretty");
         self.timings = values.has("timings");
-        self.transaction = values.has("transaction");
+        // rqlite-js also sends `atomic=false`.
+        let is_atomic = values.get("atomic").is_some_and(|value| !matches!(value, "false" | "0"));
+        self.transaction = values.has("transaction") || is_atomic;
         self.queue = values.has("queue");
         self.wait = values.has("wait");
         self.noleader = values.has("noleader");
@@ -286,21 +294,23 @@ impl Params {
         self.vacuum = values.has("vacuum");
     }
 
-    fn set_choices(&mut self, values: &Values<'_>) {
+    fn set_choices(&mut self, values: &Values<'_>) -> Result<(), ParamsError> {
         let is = |key: &str, wanted: &str| {
             values.get(key).is_some_and(|value| value.eq_ignore_ascii_case(wanted))
         };
-        self.level = [Level::None, Level::Strong, Level::Linearizable, Level::Auto]
-            .into_iter()
-            .find(|level| is("level", level.name()))
-            .unwrap_or_default();
-        self.backup_format = if is("fmt", "sql") {
-            BackupFormat::Sql
-        } else if is("fmt", "delete") {
-            BackupFormat::Delete
-        } else {
-            BackupFormat::Binary
-        };
+        if let Some(name) = values.get("level").filter(|name| !name.is_empty()) {
+            let levels =
+                [Level::None, Level::Weak, Level::Linearizable, Level::Strong, Level::Auto];
+            let level = levels.into_iter().find(|level| name.eq_ignore_ascii_case(level.name()));
+            self.level = level.ok_or_else(|| ParamsError::Level(name.to_owned()))?;
+        }
+        self.backup_format =
+            match values.get("fmt").unwrap_or_default().to_ascii_lowercase().as_str() {
+                "" | "binary" | "sqlite" => BackupFormat::Binary,
+                "sql" => BackupFormat::Sql,
+                "delete" => BackupFormat::Delete,
+                unknown => return Err(ParamsError::Format(unknown.to_owned())),
+            };
         if values.has("compress") {
             let zstd = is("compress", "zstd");
             self.compress = Some(if zstd { Compression::Zstd } else { Compression::Gzip });
@@ -313,6 +323,7 @@ impl Params {
         let tables = values.get("tables").unwrap_or_default();
         let tables = tables.split(',').map(str::trim).filter(|table| !table.is_empty());
         self.tables = tables.map(str::to_owned).collect();
+        Ok(())
     }
 }
 

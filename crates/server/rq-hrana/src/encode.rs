@@ -1,6 +1,6 @@
 //! Writes the JSON of responses, within the limits on their size.
 
-use std::sync::Arc;
+use std::{io, sync::Arc};
 
 use base64::Engine as _;
 use bytes::Bytes;
@@ -8,6 +8,7 @@ use rq_api::results::Share;
 use rq_node::StatementOutput;
 use rq_sql::{Column, ValueRef, messages::LoggedError};
 use serde::Serialize;
+use serde_json::{Serializer, ser::Formatter};
 
 use crate::{
     Limits,
@@ -17,6 +18,30 @@ use crate::{
 
 /// The length of a message that is written even if the response is too large already.
 const SHORT_MESSAGE_BYTES: usize = 512;
+
+/// Also escapes the line separators that JSON allows in strings. Clients divide a cursor's response into lines, and
+/// Python's `splitlines` divides at these characters.
+struct SingleLine;
+
+impl Formatter for SingleLine {
+    fn write_string_fragment<W: io::Write + ?Sized>(
+        &mut self,
+        out: &mut W,
+        text: &str,
+    ) -> io::Result<()> {
+        if text.is_ascii() {
+            return out.write_all(text.as_bytes());
+        }
+        let mut written = 0;
+        for (position, character) in text.char_indices() {
+            if matches!(character, '\u{85}' | '\u{2028}' | '\u{2029}') {
+                write!(out, "{}\\u{:04x}", &text[written..position], u32::from(character))?;
+                written = position + character.len_utf8();
+            }
+        }
+        out.write_all(&text.as_bytes()[written..])
+    }
+}
 
 /// A response, or a part of one, that is being written.
 pub(crate) struct Json {
@@ -58,7 +83,7 @@ impl Json {
     /// Writes a string, a number, a boolean, or an optional one.
     pub(crate) fn put(&mut self, value: &(impl Serialize + ?Sized)) -> &mut Self {
         // Writing to a vector cannot fail.
-        drop(serde_json::to_writer(&mut self.bytes, value));
+        drop(value.serialize(&mut Serializer::with_formatter(&mut self.bytes, SingleLine)));
         self
     }
 

@@ -28,6 +28,10 @@ struct ColumnInfo {
     conversion: Conversion,
     /// Whether BLOBs are returned as text.
     textual: bool,
+    /// Whether the column has a declared type. An expression has none.
+    is_declared: bool,
+    /// Whether the type was changed to `blob`, so that texts are returned as BLOBs too.
+    is_binary: bool,
 }
 
 #[derive(Default)]
@@ -68,6 +72,8 @@ impl Columns {
                     _ => Conversion::Plain,
                 },
                 textual: is_textual(declared),
+                is_declared: !declared.is_empty(),
+                is_binary: false,
                 type_name,
                 key: key_start..self.keys.len(),
             });
@@ -109,6 +115,33 @@ impl Columns {
             state.type_name = start..self.types.len();
             state.textual = textual;
         }
+    }
+
+    /// Whether a value of this column would be returned as text, and lose bytes. Concatenating BLOBs gives a text,
+    /// so the texts of expressions count too.
+    pub(super) fn would_lose_bytes(&self, index: usize, value: ValueRef<'_>) -> bool {
+        let Some(state) = self.states.get(index).filter(|state| !state.is_binary) else {
+            return false;
+        };
+        match value {
+            ValueRef::Blob(bytes) if state.textual => str::from_utf8(bytes).is_err(),
+            ValueRef::Text(bytes) if !state.is_declared => str::from_utf8(bytes).is_err(),
+            _ => false,
+        }
+    }
+
+    /// Changes the type of a column to `blob`.
+    pub(super) fn make_binary(&mut self, index: usize) {
+        let start = self.types.len();
+        self.types.push_str("blob");
+        let state = &mut self.states[index];
+        state.type_name = start..self.types.len();
+        state.textual = false;
+        state.is_binary = true;
+    }
+
+    pub(super) fn is_binary(&self, index: usize) -> bool {
+        self.states[index].is_binary
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -1,22 +1,17 @@
 //! Converts stored dates to RFC 3339, for columns declared `date`, `datetime`, `timestamp`.
 
-/// The value returned for text that is not a date.
-const ZERO: &[u8] = b"0001-01-01T00:00:00Z";
+use crate::json;
 
 /// Integers with a larger magnitude are read as milliseconds instead of seconds.
 const SECONDS_MAX: u64 = 1_000_000_000_000;
 
 /// A date that RFC 3339 cannot express.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum DateError {
-    #[error("Time.MarshalText: year outside of range [0,9999]")]
-    Year,
-    #[error("Time.MarshalText: timezone hour outside of range [0,23]")]
-    ZoneHour,
-}
+#[error("Time.MarshalText: year outside of range [0,9999]")]
+pub(super) struct YearError;
 
 /// Writes a number of seconds or milliseconds since 1970 as a JSON string, in UTC.
-pub(super) fn write_integer(out: &mut Vec<u8>, integer: i64) -> Result<(), DateError> {
+pub(super) fn write_integer(out: &mut Vec<u8>, integer: i64) -> Result<(), YearError> {
     let (seconds, milliseconds) = if integer.unsigned_abs() > SECONDS_MAX {
         (integer.div_euclid(1000), integer.rem_euclid(1000))
     } else {
@@ -24,7 +19,7 @@ pub(super) fn write_integer(out: &mut Vec<u8>, integer: i64) -> Result<(), DateE
     };
     let (year, month, day) = civil(seconds.div_euclid(86_400));
     if !(0..=9999).contains(&year) {
-        return Err(DateError::Year);
+        return Err(YearError);
     }
     let second = seconds.rem_euclid(86_400);
     out.push(b'"');
@@ -48,16 +43,16 @@ pub(super) fn write_integer(out: &mut Vec<u8>, integer: i64) -> Result<(), DateE
     Ok(())
 }
 
-/// Writes a date text as a JSON string; `0001-01-01T00:00:00Z` if the text is not a date.
-pub(super) fn write_text(out: &mut Vec<u8>, text: &[u8]) -> Result<(), DateError> {
-    let text = text.strip_suffix(b"Z").unwrap_or(text);
-    out.push(b'"');
-    match Parsed::read(text) {
-        Some(parsed) => parsed.write(out)?,
-        None => out.extend_from_slice(ZERO),
+/// Writes a date text as a JSON string. Text in any other form is written as it is.
+pub(super) fn write_text(out: &mut Vec<u8>, text: &[u8]) {
+    match Parsed::read(text.strip_suffix(b"Z").unwrap_or(text)) {
+        Some(parsed) => {
+            out.push(b'"');
+            parsed.write(out);
+            out.push(b'"');
+        }
+        None => json::write_string(out, text),
     }
-    out.push(b'"');
-    Ok(())
 }
 
 fn digits(out: &mut Vec<u8>, value: i64, width: u32) {
@@ -164,16 +159,17 @@ impl<'a> Parsed<'a> {
         self.offset = match *rest {
             [] => return Some(()),
             [sign @ (b'+' | b'-'), h1, h2, b':', m1, m2] => {
-                let hour = number(&[h1, h2]).filter(|&hour| hour <= 24)?;
+                // 60 minutes are accepted and make an hour.
                 let minute = number(&[m1, m2]).filter(|&minute| minute <= 60)?;
-                Some((sign, hour, minute)).filter(|&(_, hour, minute)| hour + minute > 0)
+                let hour = Some(number(&[h1, h2])? + minute / 60).filter(|&hour| hour < 24)?;
+                Some((sign, hour, minute % 60)).filter(|&(_, hour, minute)| hour + minute > 0)
             }
             _ => return None,
         };
         Some(())
     }
 
-    fn write(&self, out: &mut Vec<u8>) -> Result<(), DateError> {
+    fn write(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.date);
         for (separator, value) in [(b'T', self.hour), (b':', self.minute), (b':', self.second)] {
             out.push(separator);
@@ -187,18 +183,12 @@ impl<'a> Parsed<'a> {
         }
         let Some((sign, hour, minute)) = self.offset else {
             out.push(b'Z');
-            return Ok(());
+            return;
         };
-        // 60 minutes are accepted and make an hour.
-        let (hour, minute) = (hour + minute / 60, minute % 60);
-        if hour > 23 {
-            return Err(DateError::ZoneHour);
-        }
         out.push(sign);
         digits(out, hour.into(), 2);
         out.push(b':');
         digits(out, minute.into(), 2);
-        Ok(())
     }
 }
 
@@ -215,10 +205,8 @@ mod tests {
 
     fn text(text: &str) -> String {
         let mut out = Vec::new();
-        match write_text(&mut out, text.as_bytes()) {
-            Ok(()) => String::from_utf8(out).expect("ASCII"),
-            Err(error) => error.to_string(),
-        }
+        write_text(&mut out, text.as_bytes());
+        String::from_utf8(out).expect("JSON is UTF-8")
     }
 
     fn integer(integer: i64) -> String {
@@ -257,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_date_becomes_the_zero_time() {
+    fn other_text_is_returned_as_it_is_stored() {
         for stored in [
             "",
             "Z",
@@ -288,10 +276,12 @@ mod tests {
             "2020-01-02t03:04",
             "2020-01-02 03:04:05+25:00",
             "2020-01-02 03:04:05+01:61",
+            "2020-01-02 03:04:05+24:00",
+            "2020-01-02 03:04:05-23:60",
             "12020-01-02",
             "é020-01-02",
         ] {
-            assert_eq!(text(stored), "\"0001-01-01T00:00:00Z\"", "{stored:?}");
+            assert_eq!(text(stored), format!("\"{stored}\""));
         }
     }
 
@@ -324,9 +314,7 @@ mod tests {
             i64::MAX,
             i64::MIN,
         ] {
-            assert_eq!(integer(stored), DateError::Year.to_string(), "{stored}");
+            assert_eq!(integer(stored), YearError.to_string(), "{stored}");
         }
-        assert_eq!(text("2020-01-02 03:04:05+24:00"), DateError::ZoneHour.to_string());
-        assert_eq!(text("2020-01-02 03:04:05-23:60"), DateError::ZoneHour.to_string());
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! If a result fails after rows were written, they are removed from the buffer and replaced by its error. Rows that
 //! were taken out of the buffer before, to be sent ahead ([`Results::take_part`]), stay, and the error follows them.
+//!
+//! A column in which text would lose bytes gets the type `blob`, and its earlier values are encoded again.
 
 use std::{sync::Arc, time::Duration};
 
@@ -114,6 +116,9 @@ pub struct Results {
     /// Where the current result begins in `out`, with the comma before it. If a part of it was taken: where its last
     /// complete row ends.
     result_start: usize,
+    /// Where the types and the first row of the current result begin in `out`, unless it is split.
+    types_start: usize,
+    rows_start: usize,
     /// Whether a part of the current result was taken.
     is_split: bool,
     /// The rows of the current result; `None` if it has no columns.
@@ -147,6 +152,8 @@ impl Results {
             columns: Columns::default(),
             taken: 0,
             result_start: OPENING.len(),
+            types_start: 0,
+            rows_start: 0,
             is_split: false,
             rows: None,
             infinity: None,
@@ -281,6 +288,82 @@ impl Results {
         }
     }
 
+    /// Writes the types, and opens the list of rows.
+    fn begin_rows(&mut self) {
+        self.types_start = self.out.len();
+        self.write_types();
+        self.out.extend_from_slice(if self.options.associative {
+            b"\"rows\":["
+        } else if self.columns.is_empty() {
+            b"\"values\":["
+        } else {
+            b",\"values\":["
+        });
+        self.rows_start = self.out.len();
+    }
+
+    /// Changes the type to `blob` for each column whose value in the next row would lose bytes as text. Clients decode
+    /// by the column's type, so all of its strings must then be encoded as BLOBs.
+    fn keep_bytes(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError> {
+        let lossy = |index: &usize| self.columns.would_lose_bytes(*index, row[*index]);
+        let changed: Vec<_> = (0..row.len()).filter(lossy).collect();
+        let Some(&first) = changed.first() else { return Ok(()) };
+        let has_rows = self.rows.is_some_and(|rows| rows > 0);
+        if has_rows && self.is_split {
+            let message = format!(
+                "column {} has bytes that are not UTF-8, but its first rows were already sent as text; add the \
+                 parameter exact, and cast the column to BLOB if it is a text",
+                String::from_utf8_lossy(self.columns.key(first))
+            );
+            return Err(SinkError { kind: ErrorKind::Value, message });
+        }
+
+        for &index in &changed {
+            self.columns.make_binary(index);
+        }
+        if has_rows {
+            let rows = self.out.split_off(self.rows_start);
+            self.out.truncate(self.types_start);
+            self.begin_rows();
+            self.rewrite_rows(&rows, &changed);
+        }
+        Ok(())
+    }
+
+    /// Writes encoded rows again, with the strings of the `changed` columns, which are sorted, as BLOBs.
+    fn rewrite_rows(&mut self, mut rows: &[u8], changed: &[usize]) {
+        // The depth is 1 within a row, and 2 within an array of bytes.
+        let mut depth = 0;
+        let mut position = 0;
+        while let Some(&byte) = rows.first() {
+            let length = if byte == b'"' { 1 + json::string_length(&rows[1..]) } else { 1 };
+            let (token, rest) = rows.split_at(length);
+            rows = rest;
+            match byte {
+                b'[' | b'{' => depth += 1,
+                b']' | b'}' => depth -= 1,
+                b',' if depth == 0 => position = 0,
+                b',' if depth == 1 => position += 1,
+                // A string before a colon is a key.
+                b'"' if !rest.starts_with(b":") => {
+                    let index = if self.options.associative {
+                        self.columns.order()[position]
+                    } else {
+                        position
+                    };
+                    if changed.binary_search(&index).is_ok() {
+                        let text: String =
+                            serde_json::from_slice(token).expect("this encoder wrote the string");
+                        self.write_blob(text.as_bytes(), false);
+                        continue;
+                    }
+                }
+                _ => {}
+            }
+            self.out.extend_from_slice(token);
+        }
+    }
+
     fn write_row(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError> {
         if !self.options.associative {
             self.out.push(b'[');
@@ -313,13 +396,21 @@ impl Results {
             (ValueRef::Integer(integer), Conversion::Date) => {
                 date::write_integer(&mut self.out, integer)
             }
-            (ValueRef::Text(text), Conversion::Date) => date::write_text(&mut self.out, text),
-            (ValueRef::Integer(integer), Conversion::Boolean) => {
+            (ValueRef::Text(text), Conversion::Date) => {
+                date::write_text(&mut self.out, text);
+                Ok(())
+            }
+            // A negative number is true in SQL, but rqlite's rule would make it false.
+            (ValueRef::Integer(integer @ 0..), Conversion::Boolean) => {
                 self.out.extend_from_slice(if integer > 0 { b"true" } else { b"false" });
                 Ok(())
             }
-            (ValueRef::Integer(integer), Conversion::Plain) => {
+            (ValueRef::Integer(integer), Conversion::Plain | Conversion::Boolean) => {
                 json::write_integer(&mut self.out, integer);
+                Ok(())
+            }
+            (ValueRef::Text(text), _) if self.columns.is_binary(index) => {
+                self.write_blob(text, false);
                 Ok(())
             }
             (ValueRef::Text(text), _) => {
@@ -515,17 +606,15 @@ impl ResultSink for Results {
         // Before anything is written: one value can be far larger than the limit.
         let more = row.iter().map(least_bytes).sum();
         self.check_limits(rows, more)?;
-        self.make_room(more)?;
         if rows == 1 {
             self.columns.infer(row);
-            self.write_types();
-            self.out.extend_from_slice(if self.options.associative {
-                b"\"rows\":["
-            } else if self.columns.is_empty() {
-                b"\"values\":["
-            } else {
-                b",\"values\":["
-            });
+        }
+        if !self.options.exact {
+            self.keep_bytes(row)?;
+        }
+        self.make_room(more)?;
+        if rows == 1 {
+            self.begin_rows();
         } else {
             self.out.push(b',');
         }
