@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use rq_tests::{Node, cluster::Cluster};
+use rq_tests::{Node, binaries, cluster::Cluster};
 use rusqlite::Connection;
 use serde_json::json;
 use tempfile::TempDir;
@@ -182,7 +182,7 @@ fn the_manuals_command_loads_an_extension() {
         .concat()
         .replace("vec0.so", "twice.so");
     let (http, raft) = rq_tests::free_addresses();
-    let mut command = Command::new(rq_tests::binaries::rqd());
+    let mut command = Command::new(binaries::rqd());
     command.args(["-http-addr", &http, "-raft-addr", &raft]).args(line.split(' ').skip(1));
     command.current_dir(&folder);
     let _node = rq_tests::Process::start_command(command);
@@ -351,4 +351,97 @@ fn a_drill_loads_extensions_and_a_restore_knows_those_of_the_cluster() {
         ));
     }
     assert!(!desk.ok("rqctl load b.db --dry-run").contains("lacks"));
+}
+
+/// Starts a node whose extension does not declare `twice` deterministic, and lists the `functions`.
+fn start_undeclared(folder: &Path, functions: &str) -> Node {
+    build(folder, &SOURCE.replace(" | SQLITE_DETERMINISTIC", ""));
+    let node = Node::builder().flags(["-extensions-path", folder.to_str().unwrap()]);
+    node.variable("RQ_DETERMINISTIC_FUNCTIONS", functions).start()
+}
+
+#[test]
+fn a_write_may_call_an_undeclared_function_only_if_it_is_listed() {
+    let folder = TempDir::new().unwrap();
+    let mut node = start_undeclared(folder.path(), "");
+    node.execute(r#"["CREATE TABLE twice (a)", "INSERT INTO twice (a) VALUES ('twice(1)')"]"#);
+    assert_eq!(node.value("SELECT twice(2)"), 4);
+
+    for sql in ["INSERT INTO twice VALUES (\"Twice\" (1))", "CREATE TABLE t (a DEFAULT (twice(1)))"]
+    {
+        let execute = |sql: &str| json!({ "type": "execute", "stmt": { "sql": sql } });
+        for (target, body) in [
+            ("/db/execute", json!([sql]).to_string()),
+            ("/db/request", json!([sql]).to_string()),
+            ("/db/execute?queue", json!([sql]).to_string()),
+            ("/db/load", format!("DELETE FROM twice; {sql}")),
+            ("/v2/pipeline", json!({ "requests": [execute(sql)] }).to_string()),
+            (
+                "/v2/pipeline",
+                json!({ "requests": [execute("BEGIN"), execute(sql), execute("COMMIT")] })
+                    .to_string(),
+            ),
+        ] {
+            let response = node.post(target, &body).text();
+            assert!(response.contains("RQ_DETERMINISTIC_FUNCTIONS"), "{target} {body}: {response}");
+        }
+    }
+    assert_eq!(node.value("SELECT count(*) FROM twice, sqlite_schema"), 1);
+
+    let path = folder.path().to_str().unwrap();
+    node.restart_with(&["-extensions-path", path, "-deterministic-functions", "other, TWICE"]);
+    node.execute(r#"["INSERT INTO twice VALUES (twice(1))"]"#);
+}
+
+#[test]
+fn a_schema_with_an_unlisted_function_works_is_restored_and_is_a_problem() {
+    let folders = [(); 2].map(|()| TempDir::new().unwrap());
+    let listing = start_undeclared(folders[0].path(), "twice");
+    listing
+        .execute(r#"["CREATE TABLE t (a DEFAULT (twice(21)))", "INSERT INTO t DEFAULT VALUES"]"#);
+    let mut desk = Desk::new();
+    desk.connect(&listing);
+    desk.expect("rqctl status", 0, "All is well");
+
+    let node = start_undeclared(folders[1].path(), "");
+    desk.connect(&node);
+    for backup in ["/db/backup?fmt=sql", "/db/backup"] {
+        let response = node.post("/db/load", listing.get(backup).body);
+        assert!(
+            response.status == 200 && !response.text().contains("error"),
+            "{}",
+            response.text()
+        );
+        node.execute(r#"["INSERT INTO t DEFAULT VALUES"]"#);
+        assert_eq!(node.value("SELECT sum(a) FROM t"), 84);
+        desk.expect("rqctl status", 0, "twice() in table t");
+    }
+    node.execute(r#"["DROP TABLE t"]"#);
+    desk.expect("rqctl status", 0, "All is well");
+}
+
+#[test]
+fn check_loads_the_extensions_and_names_the_unlisted_functions() {
+    let folder = TempDir::new().unwrap();
+    let check = |functions: &str| {
+        let mut command = Command::new(binaries::rqd());
+        command
+            .args(["-check", "-extensions-path"])
+            .arg(folder.path())
+            .arg(folder.path().join("data"));
+        let output = command.env("RQ_DETERMINISTIC_FUNCTIONS", functions).output().unwrap();
+        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+    };
+    build(folder.path(), SOURCE);
+    assert!(!check("").1.contains("deterministic"));
+
+    build(folder.path(), &SOURCE.replace(" | SQLITE_DETERMINISTIC", ""));
+    let (is_valid, log) = check("");
+    assert!(is_valid && log.contains("deterministic: twice. List"), "{log}");
+    assert!(!check("twice").1.contains("deterministic"));
+
+    fs::write(folder.path().join("twice.so"), "no library").unwrap();
+    let (is_valid, log) = check("");
+    assert!(!is_valid && log.contains("twice.so cannot be loaded"), "{log}");
+    assert!(!folder.path().join("data").exists());
 }

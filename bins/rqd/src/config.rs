@@ -70,6 +70,8 @@ pub struct Config {
     pub auto_backup: Option<JsonSource>,
     /// Files, directories and archives with SQLite extensions.
     pub extension_paths: Vec<PathBuf>,
+    /// The comma-separated functions of extensions that the operator lists as deterministic.
+    pub deterministic_functions: String,
     /// The monitor that the leader notifies while all is well.
     pub heartbeat: Option<rq_outbound::Heartbeat>,
     /// Where metrics are sent.
@@ -251,6 +253,7 @@ impl Config {
             extension_paths: given(&cli.sqlite.extensions_path)
                 .map(|list| list.split(',').map(PathBuf::from).collect())
                 .unwrap_or_default(),
+            deterministic_functions: cli.own.deterministic_functions.clone(),
             metrics: metrics(&cli.otlp)?,
             heartbeat: heartbeat(&cli.own.heartbeat_url)?,
             changes_to: given(&cli.services.cdc_config),

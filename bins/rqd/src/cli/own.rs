@@ -59,6 +59,11 @@ pub struct OwnFlags {
     /// from the majority repairs itself. Must be the same on all nodes. 0 disables the checks
     #[arg(long, value_name = "duration", default_value = "10s")]
     pub check_interval: GoDuration,
+    /// Comma-separated functions of extensions that writes may call although they are not declared
+    /// deterministic. They must use no clock, file or network. The environment variable
+    /// `RQ_DETERMINISTIC_FUNCTIONS` lists further ones
+    #[arg(long, value_name = "string", default_value = "")]
+    pub deterministic_functions: String,
     /// Keeps a downgrade to the previous release possible; the value is 0.11. The cluster
     /// then uses no feature or format that this release cannot read. Set it on all nodes from their
     /// first start with the new version

@@ -85,6 +85,7 @@ pub const TOPICS: &[(&str, &[&str])] = &[
         "Database",
         &[
             "extensions-path",
+            "deterministic-functions",
             "db-max-ro-conns",
             "auto-vacuum-int",
             "auto-optimize-int",

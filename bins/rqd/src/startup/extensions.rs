@@ -1,6 +1,7 @@
 //! Copies the SQLite extensions into the data directory and makes them available (`-extensions-path`).
 
 use std::{
+    env,
     fs::{self, File},
     io::{self, Read as _, Seek as _},
     os::unix::fs::DirBuilderExt as _,
@@ -8,6 +9,7 @@ use std::{
 };
 
 use flate2::read::GzDecoder;
+use rq_node::ExtensionFunctions;
 
 use crate::config::Config;
 
@@ -16,10 +18,20 @@ use crate::config::Config;
 /// # Errors
 /// A message that says which path or extension cannot be used.
 pub(super) fn load(config: &Config) -> Result<(), String> {
-    load_in(&config.data_directory.join("extensions"), config)
+    let names = load_in(&config.data_directory.join("extensions"), config)?;
+    if !names.is_empty() {
+        tracing::info!(component = "db", "loaded extensions: {}", names.join(", "));
+    }
+    if let Some(notice) = unlisted_functions() {
+        tracing::info!(component = "db", "{notice}");
+    }
+    Ok(())
 }
 
-/// Like [`load`], but with a temporary directory, for `-check`.
+/// For `-check`: loads the extensions from a temporary directory, and warns of the functions that writes may not call.
+///
+/// # Errors
+/// As for [`load`].
 pub(super) fn check(config: &Config) -> Result<(), String> {
     if config.extension_paths.is_empty() {
         return Ok(());
@@ -33,14 +45,31 @@ pub(super) fn check(config: &Config) -> Result<(), String> {
             return format!("-extensions-path: {error}; {advice}");
         }
         format!("-extensions-path: {error}")
+    })?;
+    if let Some(notice) = unlisted_functions() {
+        tracing::warn!("{notice}");
+    }
+    Ok(())
+}
+
+/// Names the functions that writes may not call, if there are any.
+fn unlisted_functions() -> Option<String> {
+    let names: Vec<_> = ExtensionFunctions::get().unlisted.iter().map(String::as_str).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "writes may not call these functions, which their extensions do not declare deterministic: {}. List those \
+             that use no clock, file or network in the environment of every node: RQ_DETERMINISTIC_FUNCTIONS=NAME,NAME",
+            names.join(", ")
+        )
     })
 }
 
-fn load_in(root: &Path, config: &Config) -> Result<(), String> {
+/// Copies the extensions below `root`, loads them, and returns their names.
+fn load_in(root: &Path, config: &Config) -> Result<&'static [String], String> {
     let (directory, kept) = (root.join("rq-used"), root.join("kept"));
     let failed = |error: io::Error| format!("{}: {error}", directory.display());
     if config.extension_paths.is_empty() && !kept.exists() {
-        return Ok(());
+        return Ok(&[]);
     }
     match fs::remove_dir_all(&directory) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed(error)),
@@ -50,7 +79,11 @@ fn load_in(root: &Path, config: &Config) -> Result<(), String> {
     for path in &config.extension_paths {
         gather(path, &directory)?;
     }
-    let names = rq_node::use_extensions(&directory, &kept).map_err(|error| {
+
+    let variable = env::var("RQ_DETERMINISTIC_FUNCTIONS").unwrap_or_default();
+    let listed = variable.split(',').chain(config.deterministic_functions.split(','));
+    let listed: Vec<_> = listed.map(|name| name.trim().trim_end_matches("()").to_owned()).collect();
+    rq_node::use_extensions(&directory, &kept, &listed).map_err(|error| {
         // A static binary can load the system's C library only if it matches the linked version.
         let advice = if cfg!(target_feature = "crt-static") {
             ". This rqd is statically linked, so many extensions cannot work: install the .deb or .rpm package, or \
@@ -59,11 +92,7 @@ fn load_in(root: &Path, config: &Config) -> Result<(), String> {
             ""
         };
         format!("failed to open store: failed to create on-disk database: {error}{advice}")
-    })?;
-    if !names.is_empty() {
-        tracing::info!(component = "db", "loaded extensions: {}", names.join(", "));
-    }
-    Ok(())
+    })
 }
 
 /// Copies the files of a directory or an archive, or a single file. A later file replaces one with the same name.

@@ -68,7 +68,7 @@ pub enum Check {
     Versions,
     /// Settings that must be the same on all nodes.
     Settings,
-    /// Foreign keys that refer to missing tables, and missing or outdated statistics.
+    /// Foreign keys that refer to missing tables, functions that may differ between nodes, and missing or outdated statistics.
     Schema,
 }
 

@@ -1,6 +1,6 @@
 //! Diagnoses a cluster's problems, and suggests what to do about each.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rq_api::{disk::DiskUser, status::friendly_bytes};
 
@@ -52,6 +52,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     problems.extend(minor);
     problems.extend(mounts::problems(cluster));
     problems.extend(different_users(cluster));
+    problems.extend(unlisted_functions(cluster));
     let idle = cluster.without_backups().join(", ");
     if !idle.is_empty() {
         let what = format!("automatic backups stop while one of these nodes is the leader: {idle}");
@@ -86,6 +87,30 @@ fn unready_voter(cluster: &Cluster, member: &Member) -> Option<Problem> {
         format!("node {} is not ready", member.node.id),
         "check again in a few seconds; /readyz on that node gives the reason",
     ))
+}
+
+/// Reports a schema that calls functions of extensions which may give each node another result.
+fn unlisted_functions(cluster: &Cluster) -> Option<Problem> {
+    let states = cluster.members.iter().flat_map(|member| &member.state);
+    let calls =
+        states.filter_map(|state| state.document["extensions"]["unlisted_calls"].as_array());
+    let calls: BTreeSet<_> = calls
+        .flatten()
+        .filter_map(|call| {
+            Some(format!("{}() in {}", call["function"].as_str()?, call["object"].as_str()?))
+        })
+        .collect();
+    if calls.is_empty() {
+        return None;
+    }
+
+    let what = format!(
+        "the schema calls functions that may give each node another value: {}",
+        Vec::from_iter(calls).join(", ")
+    );
+    let advice = "if a function uses no clock, file or network, add it to RQ_DETERMINISTIC_FUNCTIONS in the \
+                  environment of every node; otherwise remove it from the schema";
+    Some(Problem::new(what, advice).rated(Check::Schema, Severity::Warning))
 }
 
 /// Reports nodes whose users differ. Nodes without `-auth` report no digest.

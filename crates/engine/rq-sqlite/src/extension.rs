@@ -20,7 +20,9 @@ use std::{
 use rusqlite::{Connection, ffi};
 use twox_hash::XxHash3_128;
 
-use crate::{error::SqliteError, file::sync_directory, library::prepare_library};
+use crate::{
+    error::SqliteError, extension_functions, file::sync_directory, library::prepare_library,
+};
 
 static INSTALLED: OnceLock<InstalledExtensions> = OnceLock::new();
 
@@ -61,13 +63,15 @@ pub enum ExtensionError {
 }
 
 /// Makes the extensions in a directory available to all databases of this process, and returns their names. A copy of each
-/// version stays in `store_directory`. Call it once, before the first database is opened.
+/// version stays in `store_directory`. Call it once, before the first database is opened. Writes may call the
+/// `deterministic_functions`, even if their extensions do not declare them deterministic.
 ///
 /// # Errors
 /// An extension cannot be stored or loaded.
 pub fn use_extensions(
     directory: &Path,
     store_directory: &Path,
+    deterministic_functions: &[String],
 ) -> Result<&'static [String], ExtensionError> {
     let installed = install(directory, store_directory)
         .map_err(|source| ExtensionError::Directory { path: directory.to_owned(), source })?;
@@ -76,6 +80,9 @@ pub fn use_extensions(
     let probe = Connection::open_in_memory().map_err(|error| failed(&error))?;
     // An extension that writes while it is loaded, as sqlean's `define` does, would fail on every reader.
     probe.pragma_update(None, "query_only", true).map_err(|error| failed(&error))?;
+    let functions = || extension_functions::definitions(&probe).map_err(|error| failed(&error));
+    let own_functions = functions()?;
+
     let installed = INSTALLED.get_or_init(|| installed);
     load_all(&probe).map_err(|error| {
         let writes = Connection::open_in_memory().is_ok_and(|other| load_all(&other).is_ok());
@@ -86,6 +93,7 @@ pub fn use_extensions(
         };
         failed(&format_args!("{}{cause}", error.message))
     })?;
+    extension_functions::record(functions()?.difference(&own_functions), deterministic_functions);
     Ok(&installed.names)
 }
 

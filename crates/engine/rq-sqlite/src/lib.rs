@@ -102,6 +102,7 @@ mod entry;
 mod entry_context;
 mod error;
 mod extension;
+mod extension_functions;
 mod file;
 mod functions;
 mod hooks;
@@ -153,6 +154,7 @@ pub use copy::diff::{
 };
 pub use copy::dump::{
     DumpError, RestoreImpact, TableRestore, dump, dump_pages, extract_tables, extracted_tables,
+    missing_table,
 };
 pub use copy::exclude::{ExcludeError, exclude};
 pub use copy::export::{Export, ExportError, Journal};
@@ -175,6 +177,7 @@ pub use entry::{
 };
 pub use error::{LocalError, LocalKind, OpenError};
 pub use extension::{ExtensionError, extensions, use_extensions, versioned_extensions};
+pub use extension_functions::ExtensionFunctions;
 pub use file::checksum::checksum_of_page;
 pub use file::header::{Mark, file_id_from};
 pub use file::history::PageHistory;
@@ -219,7 +222,7 @@ pub use shrink::job::{ShrinkAction, ShrinkError, ShrinkEstimate, Shrinker};
 pub use shrink::omission::ShrinkRule;
 pub use shrink::pages::ShrinkRefusal;
 pub use shrink_step::{PathLink, ShrinkStep};
-pub use statement::pragma::{ends_with_request, is_true};
+pub use statement::pragma::{LonePragma, ends_with_request, is_true};
 pub use transcript::{RecordedStep, Transcript};
 #[cfg(target_os = "linux")]
 pub use vfs::mapped_index::survive_full_disk;

@@ -113,9 +113,10 @@ pub use replication::rpc::shrink::{ShrinkCall, ShrinkPhase, ShrinkProgress};
 pub use rq_compression::Compression;
 pub use rq_mount_protocol::{ApplicationState, ApplicationStatus, MissingWrites};
 pub use rq_sqlite::{
-    AdoptError, Budget, ChangedPage, Counters, ExtensionError, LONGEST_TEXT, PageReaderHandle,
-    PageSet, ReleasingAllocator, ScriptError, SessionState, TimedOutcome, Zone, check_file,
-    extensions, missing_in_schema, run_script, sqlite_version, use_extensions,
+    AdoptError, Budget, ChangedPage, Counters, ExtensionError, ExtensionFunctions, LONGEST_TEXT,
+    LonePragma, PageReaderHandle, PageSet, ReleasingAllocator, ScriptError, SessionState,
+    TimedOutcome, Zone, check_file, extensions, missing_in_schema, run_script, sqlite_version,
+    use_extensions,
 };
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;

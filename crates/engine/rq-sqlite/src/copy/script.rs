@@ -6,7 +6,7 @@
 use std::{io::Read, path::Path, sync::Arc, sync::Mutex};
 
 use rq_sql::{
-    classify::{Kind, kind},
+    classify::{Kind, NO_SECURE_DELETE, Refusal, kind, pragma_assignment, refusal},
     export::{
         RECOVER_PREAMBLE, StorageSetting, creates_internal_table, deletes_counters,
         inserts_unused_statistics, storage_setting,
@@ -27,11 +27,13 @@ use crate::{
     connection::{Access, VfsConnection, open_copy},
     copy::{alter_column, postponed_keys::PostponedKeys},
     error::{LocalKind, OpenError, SqliteError},
+    extension_functions::ExtensionFunctions,
     hooks,
     library::prepare_library,
     limits::{LONGEST_TEXT, LONGEST_VALUE},
     local_time::LocalTime,
     memory::{self, Account, Charge, DEFAULT_MEMORY},
+    statement::pragma::is_true,
 };
 
 /// The script is read in chunks of this many bytes.
@@ -113,11 +115,14 @@ pub fn run_script(
     foreign_keys: bool,
     text: &mut dyn Read,
 ) -> Result<(), ScriptError> {
-    run_and_clean_up(database, foreign_keys, text, LONGEST_STATEMENT, None)
+    run_and_clean_up(database, foreign_keys, text, LONGEST_STATEMENT, None, ScriptKind::Trusted)
 }
 
 /// Like [`run_script`], but a statement fails if the scripts and reads of this process would hold
 /// more than `memory` bytes together; 0 means the default. The date functions use `local_time`.
+///
+/// This is for the scripts of clients: unless the script is a dump, it may not call an unlisted
+/// function of an extension, or ask for `secure_delete`.
 ///
 /// # Errors
 /// See [`ScriptError`].
@@ -132,12 +137,14 @@ pub fn run_script_within(
     // SQLite holds a long literal four times.
     let longest = usize::try_from(max_bytes / 4).unwrap_or(LONGEST_STATEMENT) + CHUNK_BYTES;
     let account = Account::open(Charge::HeldUpTo { max_bytes });
+    let longest = longest.min(LONGEST_STATEMENT);
     let result = run_and_clean_up(
         database,
         foreign_keys,
         text,
-        longest.min(LONGEST_STATEMENT),
+        longest,
         Some(local_time),
+        ScriptKind::Unknown,
     );
     drop(account);
     memory::trim_heap();
@@ -150,8 +157,9 @@ fn run_and_clean_up(
     text: &mut dyn Read,
     longest_statement: usize,
     local_time: Option<&Arc<LocalTime>>,
+    kind: ScriptKind,
 ) -> Result<(), ScriptError> {
-    let result = run_all(database, foreign_keys, text, longest_statement, local_time);
+    let result = run_all(database, foreign_keys, text, longest_statement, local_time, kind);
     let mut journal = database.as_os_str().to_owned();
     journal.push("-journal");
     drop(std::fs::remove_file(journal));
@@ -164,14 +172,19 @@ fn run_all(
     text: &mut dyn Read,
     longest_statement: usize,
     local_time: Option<&Arc<LocalTime>>,
+    kind: ScriptKind,
 ) -> Result<(), ScriptError> {
     let mut long_statement_permit = None;
     let connection = open(database, foreign_keys)?;
     if let Some(local_time) = local_time {
         local_time.attach(&connection).map_err(|error| ScriptError::Read(error.message))?;
     }
-    let mut position =
-        ScriptPosition { lines: 0, is_rolled_back: false, keys: PostponedKeys::new(foreign_keys) };
+    let mut position = ScriptPosition {
+        lines: 0,
+        is_rolled_back: false,
+        keys: PostponedKeys::new(foreign_keys),
+        kind,
+    };
     let (mut splitter, mut rest) = (Splitter::new(), Vec::new());
     let mut buffer = vec![0; CHUNK_BYTES];
     let mut is_first = true;
@@ -270,6 +283,44 @@ struct ScriptPosition {
     /// Whether the last statement was a ROLLBACK.
     is_rolled_back: bool,
     keys: PostponedKeys,
+    kind: ScriptKind,
+}
+
+/// What the first statements of a script have shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ScriptKind {
+    /// No statement has run yet.
+    Unknown,
+    /// The first statement has turned foreign keys off, as in a dump.
+    MaybeDump,
+    /// The script is a dump, or does not come from a client. A dump must restore any schema.
+    Trusted,
+    /// The script is refused for the same functions and PRAGMAs as any other write.
+    Checked,
+}
+
+impl ScriptKind {
+    /// Takes note of the next statement. Returns why the statement is refused, if it is.
+    fn check(&mut self, sql: &str) -> Option<String> {
+        let disables_foreign_keys = || {
+            pragma_assignment(sql).is_some_and(|(name, value)| {
+                name.eq_ignore_ascii_case("foreign_keys") && !is_true(&value)
+            })
+        };
+        *self = match *self {
+            Self::Unknown if disables_foreign_keys() => Self::MaybeDump,
+            Self::MaybeDump if kind(sql) == Kind::Begin => Self::Trusted,
+            Self::Trusted => Self::Trusted,
+            Self::Unknown | Self::MaybeDump | Self::Checked => Self::Checked,
+        };
+        if *self != Self::Checked {
+            return None;
+        }
+        if refusal(sql) == Some(Refusal::Pragma(NO_SECURE_DELETE)) {
+            return Some(NO_SECURE_DELETE.to_owned());
+        }
+        ExtensionFunctions::get().refusal(sql)
+    }
 }
 
 fn run(
@@ -286,6 +337,11 @@ fn run(
             text,
             "the statement has a NUL character".to_owned(),
         ));
+    }
+    if !statement.is_empty
+        && let Some(reason) = position.kind.check(text)
+    {
+        return Err(ScriptError::in_statement(line, text, reason));
     }
     if position.keys.are_due_before(connection, text) {
         check_foreign_keys(connection, &mut position.keys)?;

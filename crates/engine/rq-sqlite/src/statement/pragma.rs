@@ -148,6 +148,7 @@ const TABLE: &[(&str, PragmaKind)] = &[
             "setting it can damage the database; turn writable_schema on first",
         ),
     ),
+    // The node refuses to turn it on, before it proposes a write.
     ("secure_delete", PragmaKind::Ignored),
     ("short_column_names", PragmaKind::Alters("1")),
     ("shrink_memory", PragmaKind::Ignored),
@@ -230,6 +231,41 @@ pub(crate) fn decide(name: &str, value: Option<&str>, now: &DatabaseSettings) ->
 pub fn ends_with_request(name: &str) -> bool {
     let mut known = TABLE.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));
     known.any(|(_, usage)| matches!(usage, PragmaKind::Alters(_) | PragmaKind::UntilRequestEnds(_)))
+}
+
+/// What `PRAGMA name = value` achieves in a request that runs nothing else.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LonePragma {
+    /// It changes how later statements behave, so its effect is lost with the request.
+    Forgotten,
+    /// It asks for what every request has, or only tunes performance.
+    Harmless,
+    /// It reads or writes the database.
+    Runs,
+}
+
+impl LonePragma {
+    /// Classifies a PRAGMA. `foreign_keys` is the setting with which each request starts.
+    pub fn of(name: &str, value: &str, foreign_keys: bool) -> Self {
+        let known = TABLE.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
+        let changes_behavior = match known {
+            Some(("analysis_limit" | "automatic_index", _)) => false,
+            Some((_, PragmaKind::Alters(initial))) => is_true(value) != is_true(initial),
+            Some((_, PragmaKind::UntilRequestEnds(setting))) => match setting(value) {
+                Setting::ForeignKeys(is_on) => is_on != foreign_keys,
+                Setting::CaseSensitiveLike(is_on) | Setting::DeferForeignKeys(is_on) => is_on,
+                Setting::WritableSchema(writable) => writable == Writable::On,
+            },
+            Some(
+                ("schema_version", _)
+                | (_, PragmaKind::Run | PragmaKind::Shrinks | PragmaKind::Optimizes),
+            ) => {
+                return Self::Runs;
+            }
+            _ => false,
+        };
+        if changes_behavior { Self::Forgotten } else { Self::Harmless }
+    }
 }
 
 /// The statements that reset all settings with the verdict [`Verdict::Alters`].

@@ -11,8 +11,8 @@ use http::{HeaderValue, StatusCode, header::CONTENT_TYPE};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use rq_api::{error::Code, headers::WARNING, statement::decode_text};
 use rq_node::{
-    AdoptError, LoadProgress, Node, Replacement, ReplacementError, Request, RequestKind,
-    ScriptError,
+    AdoptError, ExtensionFunctions, LoadProgress, Node, Replacement, ReplacementError, Request,
+    RequestKind, ScriptError,
 };
 use rq_sql::{
     Outcome,
@@ -176,6 +176,10 @@ fn one_transaction(call: &HttpCall<'_>, body: &SpooledBody) -> Result<Option<Scr
         return Err(Box::new(error::bad_request(
             "the script has no statements: `curl -d` removes line breaks, so a comment never ends; use --data-binary",
         )));
+    }
+    // A write may not call such a function. The run on a copy accepts a dump, and refuses any other script.
+    if !ExtensionFunctions::get().unlisted_in(&only.sql).is_empty() {
+        return Ok(None);
     }
     let vacuums = text::take_vacuum(&mut only.sql);
     let Some(whole) = text::as_one_transaction(&only.sql).map_err(error::bad_request)? else {

@@ -187,7 +187,18 @@ fn extensions(status: &Status) -> shown::Extensions {
     let names: Vec<_> = rq_node::extensions().iter().map(ToString::to_string).collect();
     let directory = status.database.path.with_file_name("extensions");
     let directory = if names.is_empty() { String::new() } else { directory.display().to_string() };
-    shown::Extensions { names, other: keys(json!({ "dir": directory })) }
+    let mut other = keys(json!({ "dir": directory }));
+    if !names.is_empty() {
+        let calls = status.database.unlisted_calls.iter();
+        let calls =
+            calls.map(|(object, function)| json!({ "object": object, "function": function }));
+        other.insert("unlisted_calls".to_owned(), calls.collect());
+        other.insert(
+            "deterministic_functions".to_owned(),
+            json!(rq_node::ExtensionFunctions::get().listed),
+        );
+    }
+    shown::Extensions { names, other }
 }
 
 fn build(service: &Service) -> shown::Build {

@@ -9,7 +9,7 @@ use rq_sql::{
     Statement, classify,
     token::{Token, tokens},
 };
-use rq_sqlite::SessionState;
+use rq_sqlite::{ExtensionFunctions, SessionState};
 
 use crate::{Error, base::observe::metrics::Metrics};
 
@@ -121,6 +121,15 @@ pub(crate) fn refuse_disallowed(statements: &[Statement]) -> Result<(), Error> {
         return Err(Error::Refused(code, reason.to_owned()));
     }
     Ok(())
+}
+
+/// Refuses a write that calls a function whose result may differ between nodes.
+pub(crate) fn refuse_unlisted_functions(statements: &[Statement]) -> Result<(), Error> {
+    let functions = ExtensionFunctions::get();
+    match statements.iter().find_map(|statement| functions.refusal(&statement.sql)) {
+        Some(reason) => Err(Error::Refused(Code::InvalidRequest, reason)),
+        None => Ok(()),
+    }
 }
 
 /// Whether a text may read `sqlite_dbpage`. SQLite does not allow that table in views and triggers, so the text must

@@ -119,6 +119,27 @@ pub fn dump_pages(
     write_dump(&mut connection, tables, out)
 }
 
+/// The first of these names that is not a table of the database, and that [`dump`] would ignore. With `pages`, the
+/// database is read as by [`dump_pages`].
+///
+/// # Errors
+/// The schema cannot be read.
+pub fn missing_table(
+    copy: &Path,
+    pages: Option<Arc<dyn PageSource>>,
+    names: &[String],
+) -> Result<Option<String>, DumpError> {
+    let mut connection = match pages {
+        Some(pages) => open_pages(pages, copy)?,
+        None => open(copy)?,
+    };
+    let dump =
+        Dump { connection: &mut connection, out: BufWriter::new(io::sink()), keeps_rowids: false };
+    let tables: HashSet<_> =
+        dump.tables()?.iter().map(|table| table.name.to_ascii_lowercase()).collect();
+    Ok(names.iter().find(|name| !tables.contains(&name.to_ascii_lowercase())).cloned())
+}
+
 fn write_dump(
     connection: &mut Connection,
     tables: Option<&[String]>,

@@ -3,7 +3,7 @@
 use std::{os::unix::fs::MetadataExt as _, time::Duration};
 
 use rq_sql::{Statement, Value};
-use rq_sqlite::{Query, QueryEnd};
+use rq_sqlite::{ExtensionFunctions, Query, QueryEnd};
 use rq_sync::lock;
 
 use crate::{
@@ -28,6 +28,9 @@ const LONG_WRITE: Duration = Duration::from_secs(1);
 
 /// How long the leader may take to say whether it has finished a write.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// VM steps allowed for reading the schema, which takes a few for each object.
+const SCHEMA_STEPS: u64 = 1_000_000;
 
 /// Page statistics of the database file.
 #[derive(Default)]
@@ -239,6 +242,7 @@ impl Inner {
             wal_bytes: self.state.engine.wal_file_bytes(),
             sqlite_version: rq_sqlite::sqlite_version().to_owned(),
             compile_options: pages.compile_options,
+            unlisted_calls: self.unlisted_calls(),
             reader_settings: pages.settings,
             page_size: pages.page_size,
             page_count: pages.page_count,
@@ -252,6 +256,37 @@ impl Inner {
         }
     }
 
+    /// The values that a query returns on a free reader; none if it fails, or takes more than `steps`.
+    fn query_values(&self, sql: &str, steps: u64) -> Vec<Value> {
+        let statements = [Statement::new(sql)];
+        let query =
+            Query { statements: &statements, step_allowance: Some(steps), ..Query::default() };
+        let mut sink = ValueCollector::default();
+        match self.state.engine.readers.query(&query, &mut sink) {
+            Ok(QueryEnd::Done) => sink.values,
+            Ok(QueryEnd::Yielded) | Err(_) => Vec::new(),
+        }
+    }
+
+    /// See [`DatabaseStatus::unlisted_calls`].
+    fn unlisted_calls(&self) -> Vec<(String, String)> {
+        let functions = ExtensionFunctions::get();
+        if functions.unlisted.is_empty() || self.state.health.log_hangs() {
+            return Vec::new();
+        }
+
+        let sql = "SELECT type || ' ' || name || x'00' || sql FROM sqlite_schema";
+        let mut calls = Vec::new();
+        for value in self.query_values(sql, SCHEMA_STEPS) {
+            let Value::Text(text) = value else { continue };
+            if let Some((object, definition)) = String::from_utf8_lossy(&text).split_once('\0') {
+                let called = functions.unlisted_in(definition);
+                calls.extend(called.into_iter().map(|function| (object.to_owned(), function)));
+            }
+        }
+        calls
+    }
+
     /// Queries a free reader. The statistics stay zero if there is none, if the database is
     /// closing, or if the log hangs.
     fn page_statistics(&self) -> PageStatistics {
@@ -260,19 +295,7 @@ impl Inner {
             return PageStatistics::default();
         }
 
-        let query_values = |sql: &str| {
-            let statements = [Statement::new(sql)];
-            let query = Query {
-                statements: &statements,
-                step_allowance: Some(STATISTICS_STEPS),
-                ..Query::default()
-            };
-            let mut sink = ValueCollector::default();
-            match self.state.engine.readers.query(&query, &mut sink) {
-                Ok(QueryEnd::Done) => sink.values,
-                Ok(QueryEnd::Yielded) | Err(_) => Vec::new(),
-            }
-        };
+        let query_values = |sql: &str| self.query_values(sql, STATISTICS_STEPS);
         let number = |sql: &str| match query_values(sql).first() {
             Some(Value::Integer(integer)) => *integer,
             _ => 0,

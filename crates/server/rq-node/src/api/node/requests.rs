@@ -13,7 +13,7 @@ use crate::{
     base::{
         command::tag::Tag,
         memory::decoded_bytes,
-        request::{reads_pages, refuse_disallowed},
+        request::{reads_pages, refuse_disallowed, refuse_unlisted_functions},
     },
     replication::rpc::{
         client::decode_results,
@@ -146,6 +146,7 @@ impl Inner {
                 stage: Stage::ToRead(&self.serving.reads, request),
             });
         }
+        refuse_unlisted_functions(&request.statements)?;
         if let (RequestKind::Unified, Some(index)) = (request.kind, request.min_index) {
             // The request's own SELECTs see at least everything applied before it is proposed.
             self.state.progress.wait_applied(index, request.linearizable_timeout).await?;

@@ -18,7 +18,7 @@ use rq_sql::{
     classify::{begins_with, mentions},
     schema::AlterColumn,
 };
-use rq_sqlite::{SessionState, is_true};
+use rq_sqlite::{ExtensionFunctions, SessionState, is_true};
 
 pub use self::autocommit::AtomicOutcome;
 pub use self::statement::{Intent, SessionSql, SessionStatement};
@@ -241,6 +241,11 @@ impl Session {
         match intent {
             Intent::Rollback if follows_failed_commit => Ok(StatementOutput::default()),
             Intent::Run(Access::Write) if !caller.may_write => Err(may_not_write()),
+            Intent::Run(Access::Write)
+                if let Some(reason) = ExtensionFunctions::get().refusal(&statement.sql) =>
+            {
+                Err(SessionError::statement(ErrorKind::NotAuthorized, reason))
+            }
             Intent::Run(access) => self.run_statement(statement, access, caller, sink).await,
             Intent::ForeignKeys(None) => Ok(flag("foreign_keys", self.state.foreign_keys)),
             Intent::QueryOnly => Ok(flag("query_only", false)),

@@ -289,6 +289,8 @@ pub struct DatabaseStatus {
     pub sqlite_version: String,
     /// SQLite's compile options.
     pub compile_options: Vec<String>,
+    /// Each object of the schema that calls an unlisted function of an extension, with that function.
+    pub unlisted_calls: Vec<(String, String)>,
     /// Settings of the connections that read, by the names of their PRAGMAs.
     pub reader_settings: Vec<(&'static str, String)>,
     /// The page size in bytes.

@@ -139,6 +139,15 @@ impl Backup {
         Ok(hashing_writer.finish().1)
     }
 
+    /// The first of these names that is not a table of the backup. This reads the schema, and so blocks.
+    ///
+    /// # Errors
+    /// The schema cannot be read.
+    pub fn missing_table(&self, names: &[String]) -> io::Result<Option<String>> {
+        let pages = self.live.as_ref().map(|export| Arc::clone(export) as _);
+        rq_sqlite::missing_table(self.file.path(), pages, names).map_err(io::Error::other)
+    }
+
     fn write(&self, content: &Content, out: &mut dyn Write) -> io::Result<()> {
         if let Content::Extract(tables) = content {
             let Some(export) = &self.live else {

@@ -134,7 +134,8 @@ pub(super) fn from_status(cluster: &Cluster, more: Vec<Problem>) -> Vec<Finding>
     }
     let mut identities = Vec::new();
     for Problem { what, check, severity, .. } in [rq_health::problems(&rest), more].concat() {
-        if check == Check::Versions {
+        // An upgraded node may report a problem that the schema has had before.
+        if matches!(check, Check::Versions | Check::Schema) {
             continue;
         }
         // A second problem with the same words is a new one.

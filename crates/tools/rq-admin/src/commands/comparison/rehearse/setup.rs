@@ -89,6 +89,12 @@ impl ClusterSetup {
         let voter_states = voters.filter_map(|member| member.state.as_ref().ok());
         let smallest_memory = voter_states.filter_map(|state| memory_of(&state.document)).min();
         setup.adopt_limits(&status, smallest_memory);
+        let listed =
+            status["extensions"]["deterministic_functions"].as_array().into_iter().flatten();
+        let listed: Vec<_> = listed.filter_map(|name| name.as_str()).collect();
+        if !listed.is_empty() {
+            setup.flags.push(format!("-deterministic-functions={}", listed.join(",")));
+        }
         if args.extensions_path.is_none() && status["extensions"]["names"][0].is_string() {
             warn("the cluster has extensions; give them to the copy with --extensions-path");
         }
