@@ -26,6 +26,9 @@ mod like_sqlite;
 /// The time zone of the date functions.
 mod local_time;
 
+/// Responses neither lose data nor hide a failure.
+mod true_responses;
+
 /// Backups, loads and boots.
 mod data_in_out;
 

@@ -269,7 +269,7 @@ fn indirect_schema_changes() {
 
     let condition = format!("1 IN ({}1)", "1,".repeat(200_000));
     let view = |number| format!("CREATE TEMP VIEW v{number} AS SELECT {condition};");
-    assert_refused(write(&(0..30).map(view).collect::<String>()).text());
+    assert_refused(write(&((0..30).map(view).collect::<String>() + "SELECT 1")).text());
 
     let drops = ["a", "b"].map(|name| {
         write(&format!("CREATE TABLE {name} (x CHECK ({condition}))"));

@@ -5,6 +5,7 @@ import sys
 import time
 
 import pyrqlite.dbapi2 as dbapi2
+from pyrqlite.exceptions import Error
 
 host, port = sys.argv[1].rsplit(":", 1)
 connection = dbapi2.connect(host=host, port=int(port), detect_types=dbapi2.PARSE_DECLTYPES)
@@ -100,6 +101,18 @@ with connection.cursor() as cursor:
     cursor.execute("INSERT INTO once VALUES(10)", queue=True, wait=True)
     cursor.execute("SELECT n FROM once")
     check(cursor.fetchone()[0], 10)
+
+    # The driver finds a failure in the queue, and a refusal.
+    for sql, queued in [("INSERT INTO missing VALUES(1)", True), ("PRAGMA foreign_keys = ON", False)]:
+        try:
+            cursor.execute(sql, queue=queued, wait=queued)
+        except Error:
+            continue
+        raise AssertionError(f"no error for {sql}")
+
+    # The driver decodes a column by its type.
+    cursor.execute("SELECT x'61' UNION ALL SELECT x'ff'")
+    check([row[0] for row in cursor.fetchall()], [b"a", b"\xff"])
 
 connection.ping()
 connection.close()

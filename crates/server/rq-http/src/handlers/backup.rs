@@ -43,6 +43,9 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
     if is_extract && (params.backup_format != BackupFormat::Sql || params.tables.is_empty()) {
         return error::bad_request("extract requires fmt=sql and tables");
     }
+    if !params.tables.is_empty() && params.backup_format != BackupFormat::Sql {
+        return error::bad_request("tables requires fmt=sql; a SQLite file has all tables");
+    }
     let node = match call.service.node() {
         Ok(node) => node,
         Err(error) => return error::text_reply(call, &error, ""),
@@ -101,6 +104,9 @@ async fn send(
         Some(params::Compression::Zstd) => Compression::Zstd,
     };
     let copy = Arc::new(copy);
+    if let Err(refusal) = check_tables(Arc::clone(&copy), params.tables.clone()).await {
+        return refusal;
+    }
     let known = if content == Content::File && compression == Compression::None {
         Some((copy.bytes, copy.sha256))
     } else if call.head.version == Version::HTTP_10 {
@@ -139,6 +145,21 @@ async fn send(
             trailer,
         }),
         ..Reply::empty(StatusCode::OK).served(ServedBy::ThisNode)
+    }
+}
+
+/// Checks that the backup has all the tables that are to be dumped.
+async fn check_tables(copy: Arc<Backup>, tables: Vec<String>) -> Result<(), Reply> {
+    if tables.is_empty() {
+        return Ok(());
+    }
+    let missing = tokio::task::spawn_blocking(move || copy.missing_table(&tables)).await;
+    match missing.unwrap_or_else(|panic| Err(io::Error::other(panic))) {
+        Ok(None) => Ok(()),
+        Ok(Some(name)) => {
+            Err(error::bad_request(&format!("no such table: {name}; correct the parameter tables")))
+        }
+        Err(error) => Err(error::failed(Code::Internal, &format!("backup failed: {error}"))),
     }
 }
 

@@ -1,11 +1,19 @@
 //! `/db/execute?queue`: writes that wait in the queue.
 
-use rq_api::results::{Envelope, Options, Results};
-use rq_node::Error;
+use std::time::Duration;
+
+use rq_api::{
+    error::Code,
+    results::{Envelope, Options, Results},
+};
+use rq_node::{Error, ExtensionFunctions, Node, RequestKind};
+use rq_sql::{End, ResultSink as _, Statement};
 
 use crate::{
     handlers::{
-        queue::{QueueError, Ticket},
+        queue::{QueueError, StatementErrors, Ticket},
+        refusals,
+        results::Unit,
         statements,
     },
     server::{error, respond::Reply, service::HttpCall},
@@ -17,13 +25,17 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
     if !call.params.noleader && !finds_leader(call).await {
         return error::text_reply(call, &Error::LeaderNotFound, "");
     }
-    if let Some(Err(error)) = service.slot.get().map(rq_node::Node::check_accepts_sql) {
-        return error::json_reply(call, &error);
-    }
     let received = match statements::read_queued(call).await {
         Ok(received) => received,
         Err(refusal) => return refusal,
     };
+    call.statements = received.statements.len();
+    if let Some(refusal) =
+        service.slot.get().and_then(|node| refuse(call, node, &received.statements))
+    {
+        return refusal;
+    }
+
     // A queued write is acknowledged early, so it must be able to reach any later leader.
     if service.slot.get().is_some_and(|node| {
         received.bytes > node.forwarded_bytes_max()
@@ -37,19 +49,38 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
     service.metrics.queued_statements.add(received.statements.len() as u64);
     service.metrics.queue_received.increment();
     let credentials = call.credentials();
-    let put = service.queue.put(received.statements, received.bytes, credentials);
+    let transaction = call.params.transaction;
+    let unit = Unit::of(transaction, &received.statements);
+    let put = service.queue.put(received.statements, transaction, received.bytes, credentials);
     let ticket = match put.await {
         Ok(ticket) => ticket,
         Err(error) => return error::json_reply(call, &error),
     };
-    let sequence = ticket.sequence;
-    if call.params.wait {
-        service.metrics.queued_wait.increment();
-        if let Err(reply) = wait(call, ticket).await {
-            return reply;
-        }
+    if !call.params.wait {
+        return sequence_reply(call, ticket.sequence, Vec::new(), unit);
     }
-    sequence_reply(call, sequence)
+    service.metrics.queued_wait.increment();
+    wait(call, ticket, unit).await
+}
+
+/// The reply to a request that would be refused when it leaves the queue, or without the queue.
+fn refuse(call: &HttpCall<'_>, node: &Node, statements: &[Statement]) -> Option<Reply> {
+    if let Err(error) = node.check_accepts_sql() {
+        return Some(error::json_reply(call, &error));
+    }
+    let (code, message) =
+        refusals::find(call, node, RequestKind::Execute, statements).or_else(|| {
+            let functions = ExtensionFunctions::get();
+            let reason =
+                statements.iter().find_map(|statement| functions.refusal(&statement.sql))?;
+            Some((Code::InvalidRequest, reason))
+        })?;
+    // A client that does not wait reads no results, and gorqlite panics at status 200 without a sequence number.
+    Some(if call.params.wait {
+        error::refusal_reply(call, code, &message)
+    } else {
+        error::bad_request(&message)
+    })
 }
 
 /// Whether there is a leader. During a failover, this waits for the election.
@@ -59,34 +90,65 @@ async fn finds_leader(call: &HttpCall<'_>) -> bool {
 }
 
 /// Waits until a queued write has been processed.
-async fn wait(call: &HttpCall<'_>, ticket: Ticket) -> Result<(), Reply> {
+async fn wait(call: &HttpCall<'_>, ticket: Ticket, unit: Unit) -> Reply {
     match tokio::time::timeout(call.timeout(), ticket.done).await {
-        Ok(Ok(Ok(()))) => Ok(()),
-        Ok(Ok(Err(QueueError::Node(error)))) => Err(error::json_reply(call, &error)),
-        Ok(Ok(Err(QueueError::Cancelled(_)))) => Err(error::json_reply(call, &Error::Cancelled)),
-        Ok(Ok(Err(QueueError::Statement(error)))) => Err(error::rollback_reply(call, &error)),
+        Ok(Ok(Ok(errors))) => sequence_reply(call, ticket.sequence, errors, unit),
+        Ok(Ok(Err(QueueError::Node(error)))) => error::json_reply(call, &error),
+        Ok(Ok(Err(QueueError::Cancelled(_)))) => error::json_reply(call, &Error::Cancelled),
+        Ok(Ok(Err(QueueError::Statement(index, error)))) => {
+            // As without the queue, the results end with the statement that has failed.
+            let mut errors = vec![None; index];
+            errors.push(Some(error));
+            sequence_reply(call, ticket.sequence, errors, Unit::Whole)
+        }
         Ok(Err(_gone)) => {
             let reason = "the write queue stopped before it reported a result".to_owned();
-            Err(error::json_reply(call, &Error::OutcomeUnknown(reason)))
+            error::json_reply(call, &Error::OutcomeUnknown(reason))
         }
         Err(_elapsed) => {
             call.service.metrics.queued_wait_timeout.increment();
-            Err(error::queue_timeout())
+            error::queue_timeout()
         }
     }
 }
 
-/// The reply that reports a queued write's sequence number.
-fn sequence_reply(call: &HttpCall<'_>, sequence: u64) -> Reply {
+/// The reply that reports a queued write's sequence number. It has results only if a statement has failed, since that
+/// is where client libraries look for errors.
+fn sequence_reply(
+    call: &HttpCall<'_>,
+    sequence: u64,
+    errors: StatementErrors,
+    unit: Unit,
+) -> Reply {
     let params = &call.params;
-    let options = Options { timings: params.timings, pretty: params.pretty, ..Options::default() };
+    let options = Options {
+        timings: params.timings,
+        pretty: params.pretty,
+        codes: call.is_strict(),
+        ..Options::default()
+    };
+    let mut results = Results::new(options, rq_api::results::Limits::default());
+    let first_error = errors.iter().flatten().next().map(|error| error.message.clone());
+    if first_error.is_some() {
+        for error in errors {
+            let done = End::Done { last_insert_id: None, rows_affected: None };
+            results.end(error.map_or(done, End::Error), Duration::ZERO);
+        }
+    }
+
     let envelope = Envelope {
+        error: first_error.as_deref(),
         elapsed: Some(call.began.elapsed()),
         sequence_number: i64::try_from(sequence).ok(),
         ..Envelope::default()
     };
-    match Results::new(options, rq_api::results::Limits::default()).finish(&envelope) {
-        Ok(encoded) => Reply::json(encoded.body),
+    match results.finish(&envelope) {
+        Ok(encoded) => Reply {
+            error: encoded
+                .code
+                .map(|code| code.header_value_with(unit.outcome(code, encoded.has_effect))),
+            ..Reply::json(encoded.body)
+        },
         Err(unrepresentable) => error::unrepresentable_reply(&unrepresentable.to_string()),
     }
 }

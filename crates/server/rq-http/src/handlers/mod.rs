@@ -20,6 +20,7 @@ pub(crate) mod queue;
 pub(crate) mod quorum;
 pub(crate) mod ready;
 pub(crate) mod recover;
+pub(crate) mod refusals;
 pub(crate) mod remove;
 pub(crate) mod request;
 pub(crate) mod results;

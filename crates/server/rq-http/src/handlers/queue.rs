@@ -3,8 +3,9 @@
 //! - Each node has one queue, in memory. Its content is lost with the process, but a graceful stop processes it first.
 //! - Requests are run in the order of their arrival. Batches never overlap.
 //! - A batch that failed and certainly had no effect is retried for as long as the failure may be temporary. If a batch
-//!   can never succeed, its requests are run one by one, so that only the faulty one fails. The same happens to a batch
-//!   that is one transaction and was rolled back by a statement.
+//!   can never succeed, its requests are run one by one, so that only the faulty one fails.
+//! - A batch is one transaction if one of its requests must be atomic. If a statement rolls it back, the batch is divided
+//!   at that statement's request, and the parts are run again.
 //! - Only requests of plain statements ([`is_plain`]) share a batch, and with it the budget of one request. Trailing
 //!   statements that failed because the budget was exhausted are run again.
 //! - A cancel rolls back a whole log entry. Only the request whose statement was running is dropped, and the others are
@@ -85,8 +86,11 @@ pub(crate) struct Ticket {
     /// The request's sequence number.
     pub(crate) sequence: u64,
     /// Resolves when the request has been processed, or dropped.
-    pub(crate) done: oneshot::Receiver<Result<(), QueueError>>,
+    pub(crate) done: oneshot::Receiver<Result<StatementErrors, QueueError>>,
 }
+
+/// The error of each statement of a write, or `None` for one that has taken effect.
+pub(crate) type StatementErrors = Vec<Option<SqlError>>;
 
 /// Why a queued write was dropped.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
@@ -94,9 +98,9 @@ pub(crate) enum QueueError {
     /// The write failed as a whole.
     #[error("{0}")]
     Node(#[from] Error),
-    /// A statement of the write failed, and the transaction was rolled back, so the write had no effect.
-    #[error("{0}")]
-    Statement(SqlError),
+    /// The statement with this index failed, and the transaction was rolled back, so the write had no effect.
+    #[error("{1}")]
+    Statement(usize, SqlError),
     /// A user cancelled the write's log entry while its statement with this index was running.
     #[error("{}", Error::Cancelled)]
     Cancelled(usize),
@@ -106,7 +110,7 @@ impl QueueError {
     fn outcome(&self) -> EffectKnown {
         match self {
             Self::Node(error) => error.outcome(),
-            Self::Statement(_) | Self::Cancelled(_) => EffectKnown::NotDone,
+            Self::Statement(..) | Self::Cancelled(_) => EffectKnown::NotDone,
         }
     }
 }
@@ -114,6 +118,8 @@ impl QueueError {
 #[derive(Debug)]
 struct QueuedRequest {
     statements: Vec<Statement>,
+    /// Whether the client has asked for a transaction.
+    transaction: bool,
     bytes: usize,
     sequence: u64,
     waiter: Waiter,
@@ -144,13 +150,13 @@ fn first_out_of_budget(batch: &[QueuedRequest], results: &[TimedOutcome]) -> usi
 /// taken effect.
 #[derive(Debug)]
 struct Waiter {
-    done: Option<oneshot::Sender<Result<(), QueueError>>>,
+    done: Option<oneshot::Sender<Result<StatementErrors, QueueError>>>,
     /// Whether the request is being tried, and so may have taken effect.
     in_progress: AtomicBool,
 }
 
 impl Waiter {
-    fn notify(&mut self, result: Result<(), QueueError>) {
+    fn notify(&mut self, result: Result<StatementErrors, QueueError>) {
         if let Some(done) = self.done.take() {
             // The client may have stopped waiting.
             drop(done.send(result));
@@ -209,6 +215,7 @@ impl Queue {
     pub(crate) async fn put(
         &self,
         statements: Vec<Statement>,
+        transaction: bool,
         bytes: usize,
         credentials: Option<Credentials>,
     ) -> Result<Ticket, Error> {
@@ -231,6 +238,7 @@ impl Queue {
         let waiter = Waiter { done: Some(done), in_progress: AtomicBool::new(false) };
         permit.send(QueuedRequest {
             statements,
+            transaction,
             bytes,
             sequence,
             waiter,
@@ -314,40 +322,62 @@ impl Worker {
 
     async fn flush(&mut self, batch: Vec<QueuedRequest>) {
         self.metrics.queue_sent.add(batch.len() as u64);
-        match self.run_items(&batch).await {
-            Err(QueueError::Cancelled(index)) => {
-                self.resend_without(batch, index).await;
-            }
-            Err(error)
-                if batch.len() > 1
-                    && error.outcome() == EffectKnown::NotDone
-                    && !matches!(error, QueueError::Node(Error::Cancelled)) =>
-            {
-                // One request makes the whole batch fail.
-                for item in batch {
-                    let result = self.run_items(std::slice::from_ref(&item)).await;
-                    self.report_outcome(item, result.map(drop));
+        // The part that runs next is the last.
+        let mut parts = vec![batch];
+        while let Some(mut batch) = parts.pop() {
+            match self.run_items(&batch).await {
+                Ok(errors) => self.finish_batch(batch, errors).await,
+                Err(QueueError::Cancelled(index)) => self.resend_without(batch, index).await,
+                Err(QueueError::Statement(index, error)) if batch.len() > 1 => {
+                    // Only the failure of the first request is final. Another may have lacked budget.
+                    let position = position_of_statement(&batch, index);
+                    let rest = batch.split_off(position.max(1));
+                    if !rest.is_empty() {
+                        parts.push(rest);
+                    }
+                    if position == 0 && self.is_atomic(&batch) {
+                        self.report_outcome(
+                            batch.remove(0),
+                            Err(QueueError::Statement(index, error)),
+                        );
+                    } else {
+                        parts.push(batch);
+                    }
+                }
+                Err(error)
+                    if batch.len() > 1
+                        && error.outcome() == EffectKnown::NotDone
+                        && !matches!(error, QueueError::Node(Error::Cancelled)) =>
+                {
+                    // One request makes the whole batch fail.
+                    parts.extend(batch.into_iter().rev().map(|item| vec![item]));
+                }
+                Err(error) => {
+                    for item in batch {
+                        self.report_outcome(item, Err(error.clone()));
+                    }
                 }
             }
-            Err(error) => {
-                for item in batch {
-                    self.report_outcome(item, Err(error.clone()));
-                }
-            }
-            Ok(mut tried) => {
-                for mut item in batch {
-                    let own = tried.min(item.statements.len());
-                    tried -= own;
-                    item.statements.drain(..own);
-                    let result = match self.run_items(std::slice::from_ref(&item)).await {
-                        Err(error) if own > 0 => {
-                            Err(Error::OutcomeUnknown(error.to_string()).into())
-                        }
-                        result => result.map(drop),
-                    };
-                    self.report_outcome(item, result);
-                }
-            }
+        }
+    }
+
+    /// Whether these requests run as one transaction.
+    fn is_atomic(&self, items: &[QueuedRequest]) -> bool {
+        self.options.transaction || items.iter().any(|item| item.transaction)
+    }
+
+    /// Reports the outcomes of a batch, after running the statements that `errors` does not cover.
+    async fn finish_batch(&mut self, batch: Vec<QueuedRequest>, errors: StatementErrors) {
+        let mut errors = errors.into_iter();
+        for mut item in batch {
+            let own: Vec<_> = errors.by_ref().take(item.statements.len()).collect();
+            item.statements.drain(..own.len());
+            let result = match self.run_items(std::slice::from_ref(&item)).await {
+                Ok(later) => Ok([own, later].concat()),
+                Err(error) if own.is_empty() => Err(error),
+                Err(error) => Err(Error::OutcomeUnknown(error.to_string()).into()),
+            };
+            self.report_outcome(item, result);
         }
     }
 
@@ -360,15 +390,18 @@ impl Worker {
             let result = if indexes.contains(&cancelled_index) {
                 Err(Error::Cancelled.into())
             } else {
-                self.run_items(std::slice::from_ref(&item)).await.map(drop)
+                self.run_items(std::slice::from_ref(&item)).await
             };
             self.report_outcome(item, result);
         }
     }
 
     /// Reports the outcome to the client that waits.
-    fn report_outcome(&self, mut item: QueuedRequest, result: Result<(), QueueError>) {
+    fn report_outcome(&self, mut item: QueuedRequest, result: Result<StatementErrors, QueueError>) {
         if let Err(error) = &result {
+            if matches!(error, QueueError::Statement(..)) {
+                self.metrics.queued_statements_failed.increment();
+            }
             self.metrics.queued_dropped.increment();
             let (sequence, statements) = (item.sequence, item.statements.len());
             if is_clients_fault(error) {
@@ -385,12 +418,12 @@ impl Worker {
         item.waiter.notify(result);
     }
 
-    /// Runs the statements of requests as one write, and retries as long as that may help. Returns how many statements
-    /// were run; see [`first_out_of_budget`] for the others.
-    async fn run_items(&mut self, items: &[QueuedRequest]) -> Result<usize, QueueError> {
+    /// Runs the statements of requests as one write, and retries as long as that may help. Returns the errors of the
+    /// statements that were run; see [`first_out_of_budget`] for the others.
+    async fn run_items(&mut self, items: &[QueuedRequest]) -> Result<StatementErrors, QueueError> {
         let count: usize = items.iter().map(|item| item.statements.len()).sum();
         if count == 0 {
-            return Ok(0);
+            return Ok(Vec::new());
         }
         let mut warned = false;
         loop {
@@ -404,19 +437,24 @@ impl Worker {
             let scope = ClientScope::new(common_origin(items));
             let error = match self.attempt(items, &scope).await {
                 Ok(written) => {
-                    if let Some(error) = self.rollback_cause(&written) {
-                        // Requests that were rolled back can be retried, one by one if there are several.
+                    let mut errors: StatementErrors = written.iter().map(failure).collect();
+                    let first = errors
+                        .iter()
+                        .enumerate()
+                        .find_map(|(index, error)| Some((index, error.as_ref()?)));
+                    if let Some((index, error)) = first
+                        && self.is_atomic(items)
+                    {
+                        // Requests that were rolled back can be run again.
                         mark(false);
-                        if items.len() == 1 {
-                            self.count_statement_failures(&written);
-                        }
-                        return Err(QueueError::Statement(error));
+                        return Err(QueueError::Statement(index, error.clone()));
                     }
                     self.metrics.queued_ok.increment();
                     let tried = first_out_of_budget(items, &written).min(written.len());
                     self.metrics.queued_statements_sent.add(tried as u64);
                     self.count_statement_failures(&written[..tried]);
-                    return Ok(count - (written.len() - tried));
+                    errors.resize(count - (written.len() - tried), None);
+                    return Ok(errors);
                 }
                 Err(error) => error,
             };
@@ -443,21 +481,6 @@ impl Worker {
         }
     }
 
-    /// The error that rolled back a transactional batch.
-    fn rollback_cause(&self, written: &[TimedOutcome]) -> Option<SqlError> {
-        if !self.options.transaction {
-            return None;
-        }
-        written.iter().find_map(|result| match &result.outcome {
-            // Only the result is missing; the statement took effect.
-            Outcome::Error(SqlError {
-                kind: ErrorKind::ResultTooLarge | ErrorKind::Value, ..
-            }) => None,
-            Outcome::Error(error) => Some(error.clone()),
-            Outcome::Empty | Outcome::Done { .. } | Outcome::Rows(_) => None,
-        })
-    }
-
     async fn attempt(
         &self,
         items: &[QueuedRequest],
@@ -465,7 +488,7 @@ impl Worker {
     ) -> Result<Vec<TimedOutcome>, Error> {
         let node = self.slot.get().ok_or(Error::NotOpen)?;
         let statements = items.iter().flat_map(|item| item.statements.iter().cloned()).collect();
-        let transaction = self.options.transaction;
+        let transaction = self.is_atomic(items);
         let route = Route {
             credentials: items.first().and_then(|item| item.credentials.clone()),
             forward: true,
@@ -506,6 +529,26 @@ impl Worker {
     }
 }
 
+/// The error of a statement that has failed.
+fn failure(result: &TimedOutcome) -> Option<SqlError> {
+    match &result.outcome {
+        // Only the result is missing; the statement took effect.
+        Outcome::Error(SqlError { kind: ErrorKind::ResultTooLarge | ErrorKind::Value, .. }) => None,
+        Outcome::Error(error) => Some(error.clone()),
+        Outcome::Empty | Outcome::Done { .. } | Outcome::Rows(_) => None,
+    }
+}
+
+/// The position in a batch of the request that has the statement with this index.
+fn position_of_statement(batch: &[QueuedRequest], index: usize) -> usize {
+    let mut end = 0;
+    let position = batch.iter().position(|item| {
+        end += item.statements.len();
+        index < end
+    });
+    position.unwrap_or(batch.len() - 1)
+}
+
 /// The origin of a batch, whose requests have the same credentials but may come from several clients.
 fn common_origin(items: &[QueuedRequest]) -> Option<Origin> {
     let mut origins = items.iter().filter_map(|item| item.scope.origin());
@@ -530,7 +573,7 @@ fn is_transient(error: &Error) -> bool {
 fn is_clients_fault(failure: &QueueError) -> bool {
     matches!(
         failure,
-        QueueError::Statement(_)
+        QueueError::Statement(..)
             | QueueError::Node(
                 Error::Refused(..)
                     | Error::Request(..)

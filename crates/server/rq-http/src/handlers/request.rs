@@ -11,6 +11,7 @@ use crate::{
     handlers::{
         archived,
         long_read::{self, Export},
+        refusals,
         results::{self, ExecutionSummary, Unit},
         statements,
     },
@@ -41,6 +42,9 @@ pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
     let mut results = results::encoder(call, kind);
     if statements.is_empty() {
         return results::reply(call, results, ExecutionSummary::nothing());
+    }
+    if let Some((code, message)) = refusals::find(call, node, kind, &statements) {
+        return error::refusal_reply(call, code, &message);
     }
     if kind == RequestKind::Query
         && call.head.headers.get(headers::EXPORT).is_some_and(|value| value == "1")

@@ -54,6 +54,16 @@ impl Unit {
             Self::Strings
         }
     }
+
+    /// The outcome of a request that went through the log, and in which a statement failed with `code`.
+    pub(crate) fn outcome(self, code: Code, has_effect: bool) -> Outcome {
+        match self {
+            Self::Reads => Outcome::NotDone,
+            Self::Whole => code.outcome(),
+            Self::Strings if !has_effect => code.outcome(),
+            Self::Strings | Self::Statements => Outcome::Unknown,
+        }
+    }
 }
 
 impl ExecutionSummary {
@@ -88,12 +98,7 @@ impl ExecutionSummary {
         if self.is_without_effect() {
             return Outcome::NotDone;
         }
-        match self.unit {
-            Unit::Reads => Outcome::NotDone,
-            Unit::Whole => code.outcome(),
-            Unit::Strings if !has_effect => code.outcome(),
-            Unit::Strings | Unit::Statements => Outcome::Unknown,
-        }
+        self.unit.outcome(code, has_effect)
     }
 }
 

@@ -64,15 +64,17 @@ fn text_status(error: &Error) -> StatusCode {
 /// Whether the body of a failure has no results, as rqlite's has for the same or a similar error.
 /// `NotReady` is the exception: it lasts as long as a restore, and clients would lose all those writes.
 fn has_empty_results(call: &HttpCall<'_>, error: &Error) -> bool {
+    let endpoint = || routes::find(call.head.uri.path()).map(|route| route.endpoint);
     match error {
+        // rqlite reports no failure of a queued write.
+        _ if call.params.queue && matches!(endpoint(), Some(Endpoint::Execute)) => false,
         Error::Refused(Code::DisallowedPragma | Code::NotAuthorizedStatement, _)
         | Error::NotOpen
         | Error::StaleRead
         | Error::ReadTransactionExpired => true,
         // rqlite reports the timeout of a write in the result of its statement.
         Error::DeadlineExceeded | Error::WaitTimeout { .. } => {
-            let endpoint = routes::find(call.head.uri.path()).map(|route| route.endpoint);
-            matches!(endpoint, Some(Endpoint::Query))
+            matches!(endpoint(), Some(Endpoint::Query))
         }
         _ => false,
     }
@@ -86,37 +88,30 @@ pub(crate) fn json_reply(call: &HttpCall<'_>, error: &Error) -> Reply {
     if let Some(status) = common_status(error) {
         return with_error(call.service, Reply::text_error(status, &error.to_string()), error);
     }
-    let options = Options { pretty: call.params.pretty, ..Options::default() };
-    let message = error.message_for_sql();
-    let envelope = Envelope { error: Some(&message), ..Envelope::default() };
-    let mut results = Results::new(options, rq_api::results::Limits::default());
-    // Client libraries read the results and ignore an error beside them: they would treat no result as success.
-    if !has_empty_results(call, error) {
-        for _ in 0..call.statements {
-            let (kind, origin) = (ErrorKind::Other, Origin::Write);
-            let error = SqlError { kind, message: message.clone(), origin };
-            results.end(End::Error(error), Duration::ZERO);
-        }
-    }
-    let body = match results.finish(&envelope) {
-        Ok(encoded) => encoded.body,
-        // There are no results, so no infinite numbers.
-        Err(unrepresentable) => return unrepresentable_reply(&unrepresentable.to_string()),
-    };
-    with_error(call.service, Reply::json(body), error)
+    let count = if has_empty_results(call, error) { 0 } else { call.statements };
+    with_error(call.service, error_in_results(call, &error.message_for_sql(), count), error)
 }
 
-/// The response to a queued write whose transaction was rolled back because a statement failed.
-pub(crate) fn rollback_reply(call: &HttpCall<'_>, error: &SqlError) -> Reply {
+/// The response of execute, query and request to a request that is refused before any of it runs.
+pub(crate) fn refusal_reply(call: &HttpCall<'_>, code: Code, message: &str) -> Reply {
+    let reply = error_in_results(call, message, call.statements);
+    Reply { error: Some(code.header_value_with(Outcome::NotDone)), ..reply }
+}
+
+/// A reply with the error of the whole request, which is repeated in `count` results. Client libraries read the results
+/// and ignore an error beside them: they would treat no result as success.
+fn error_in_results(call: &HttpCall<'_>, message: &str, count: usize) -> Reply {
     let options = Options { pretty: call.params.pretty, ..Options::default() };
-    let envelope = Envelope { error: Some(&error.message), ..Envelope::default() };
-    let results = Results::new(options, rq_api::results::Limits::default());
+    let envelope = Envelope { error: Some(message), ..Envelope::default() };
+    let mut results = Results::new(options, rq_api::results::Limits::default());
+    for _ in 0..count {
+        let error =
+            SqlError { kind: ErrorKind::Other, message: message.to_owned(), origin: Origin::Write };
+        results.end(End::Error(error), Duration::ZERO);
+    }
     match results.finish(&envelope) {
-        Ok(encoded) => Reply {
-            error: Some(Code::from(error.kind).header_value_with(Outcome::NotDone)),
-            ..Reply::json(encoded.body)
-        },
-        // There are no results, so no infinite numbers.
+        Ok(encoded) => Reply::json(encoded.body),
+        // There are no rows, so no infinite numbers.
         Err(unrepresentable) => unrepresentable_reply(&unrepresentable.to_string()),
     }
 }

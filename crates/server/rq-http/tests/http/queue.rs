@@ -104,7 +104,8 @@ fn a_full_batch_does_not_wait_for_the_timeout() {
 fn a_failing_statement_is_counted_and_does_not_stop_the_others() {
     let fixture = fixture(Duration::from_millis(10));
     let body = r#"["INSERT INTO t VALUES(1)","INSERT INTO t VALUES(1)","INSERT INTO nope VALUES(1)","INSERT INTO t VALUES(2)"]"#;
-    number(&fixture, "/db/execute?queue&wait", body);
+    let response = fixture.post("/db/execute?queue&wait", body);
+    assert_eq!(response.header("X-Rq-Error"), Some("constraint_violation; outcome=unknown"));
     assert_eq!(rows(&fixture), "1,2");
     assert_eq!(fixture.counter("http", "queued_executions_num_stmts_failed"), 2);
 }
@@ -122,7 +123,10 @@ fn an_invalid_request_fails_alone() {
         assert!(also_good.join().unwrap().text().contains("sequence_number"));
         let response = poison.join().unwrap();
         let refused = "disallowed pragma: journal_mode: the database stays in WAL mode";
-        response.expect(200, &format!(r#"{{"results":[],"error":"{refused}"}}"#));
+        response.expect(
+            200,
+            &format!(r#"{{"results":[{{"error":"{refused}"}}],"error":"{refused}"}}"#),
+        );
         assert_eq!(response.header("X-Rq-Error"), Some("disallowed_pragma; outcome=not-done"));
     });
     let mut seen: Vec<String> = rows(&fixture).split(',').map(str::to_owned).collect();
@@ -137,7 +141,11 @@ fn a_transactional_batch_is_all_or_nothing() {
     fixture.post("/db/execute", "[\"CREATE TABLE t(a UNIQUE)\"]");
     let body = r#"["INSERT INTO t VALUES(1)","INSERT INTO t VALUES(1)"]"#;
     let response = fixture.post("/db/execute?queue&wait", body);
-    response.expect(200, r#"{"results":[],"error":"UNIQUE constraint failed: t.a"}"#);
+    assert!(
+        response
+            .text()
+            .starts_with(r#"{"results":[{},{"error":"UNIQUE constraint failed: t.a"}],"#)
+    );
     assert_eq!(response.header("X-Rq-Error"), Some("constraint_violation; outcome=not-done"));
     assert_eq!(rows(&fixture), "");
 }
@@ -161,7 +169,7 @@ fn a_request_that_rolls_back_a_transactional_batch_fails_alone() {
             assert!(response.text().contains("sequence_number"), "{}", response.text());
         }
         let response = bad.join().unwrap();
-        response.expect(200, r#"{"results":[],"error":"no such table: nope"}"#);
+        assert!(response.text().starts_with(r#"{"results":[{},{"error":"no such table: nope"}],"#));
         assert_eq!(response.header("X-Rq-Error"), Some("sql_error; outcome=not-done"));
     });
     let mut seen: Vec<String> = rows(&fixture).split(',').map(str::to_owned).collect();
@@ -216,7 +224,7 @@ fn a_queued_request_is_not_affected_by_its_predecessor() {
     for before in [
         r#""BEGIN""#,
         r#""SELECT 1; SAVEPOINT s""#,
-        r#""CREATE TEMP TABLE t (a)""#,
+        r#""CREATE TEMP TABLE t (a)", "SELECT * FROM t""#,
         r#""BEGIN", "INSERT INTO t VALUES (9)", "ATTACH 'x' AS y""#,
         &rollbacks,
     ] {

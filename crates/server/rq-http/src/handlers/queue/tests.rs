@@ -23,7 +23,7 @@ async fn ends(slot: NodeSlot, statements: [&str; 2]) -> [QueueError; 2] {
     let working = tokio::spawn(worker.run());
     let mut tickets = Vec::new();
     for sql in statements {
-        tickets.push(queue.put(statement(sql), 1, None).await.unwrap());
+        tickets.push(queue.put(statement(sql), false, 1, None).await.unwrap());
     }
     while metrics.queue_sent.get() == 0 {
         sleep(Duration::from_millis(1)).await;
