@@ -70,8 +70,8 @@ pub struct Config {
     pub auto_backup: Option<JsonSource>,
     /// Files, directories and archives with SQLite extensions.
     pub extension_paths: Vec<PathBuf>,
-    /// The comma-separated functions of extensions that the operator lists as deterministic.
-    pub deterministic_functions: String,
+    /// The functions of extensions that the operator lists as deterministic.
+    pub deterministic_functions: Vec<String>,
     /// The monitor that the leader notifies while all is well.
     pub heartbeat: Option<rq_outbound::Heartbeat>,
     /// Where metrics are sent.
@@ -253,7 +253,7 @@ impl Config {
             extension_paths: given(&cli.sqlite.extensions_path)
                 .map(|list| list.split(',').map(PathBuf::from).collect())
                 .unwrap_or_default(),
-            deterministic_functions: cli.own.deterministic_functions.clone(),
+            deterministic_functions: deterministic_functions(cli),
             metrics: metrics(&cli.otlp)?,
             heartbeat: heartbeat(&cli.own.heartbeat_url)?,
             changes_to: given(&cli.services.cdc_config),
@@ -466,6 +466,14 @@ fn non_negative(flag: &str, duration: GoDuration) -> Result<Duration, ConfigErro
 /// Converts a duration for which zero means never.
 fn duration_or_never(flag: &str, duration: GoDuration) -> Result<Option<Duration>, ConfigError> {
     Ok(Some(non_negative(flag, duration)?).filter(|duration| !duration.is_zero()))
+}
+
+/// The names in `-deterministic-functions` and in its variable.
+fn deterministic_functions(cli: &Cli) -> Vec<String> {
+    let lists = [&cli.own.deterministic_functions, &cli.variables.deterministic_functions];
+    let names = lists.into_iter().flat_map(|list| list.split(','));
+    let names = names.map(|name| name.trim().trim_end_matches("()"));
+    names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
 
 #[cfg(test)]

@@ -27,7 +27,9 @@ RQ_REQUIRE_AUTH=true
 RQ_ALLOW_ANONYMOUS=true
     start despite RQ_REQUIRE_AUTH, and give full access to anyone who can reach the node
 RQ_HTTP_ALLOW_HOST=NAMES
-    more names for -http-allow-host",
+    more names for -http-allow-host
+RQ_DETERMINISTIC_FUNCTIONS=NAMES
+    more names for -deterministic-functions",
     ),
     (
         "FILES",

@@ -13,6 +13,8 @@ pub(crate) const ALLOW_ANONYMOUS: &str = "RQ_ALLOW_ANONYMOUS";
 pub(crate) const ALLOW_OPEN_RAFT: &str = "RQ_ALLOW_OPEN_RAFT";
 /// Adds to `-http-allow-host`.
 pub(crate) const HTTP_ALLOW_HOST: &str = "RQ_HTTP_ALLOW_HOST";
+/// Adds to `-deterministic-functions`.
+pub(crate) const DETERMINISTIC_FUNCTIONS: &str = "RQ_DETERMINISTIC_FUNCTIONS";
 
 /// The values of the variables.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +27,8 @@ pub struct Variables {
     pub(crate) allows_open_raft: bool,
     /// [`HTTP_ALLOW_HOST`].
     pub(crate) http_allow_host: String,
+    /// [`DETERMINISTIC_FUNCTIONS`].
+    pub(crate) deterministic_functions: String,
     /// The names of the boolean variables whose value is neither true nor false.
     pub(crate) invalid: Vec<&'static str>,
 }
@@ -46,6 +50,7 @@ impl Variables {
             allows_anonymous: is_true(ALLOW_ANONYMOUS),
             allows_open_raft: is_true(ALLOW_OPEN_RAFT),
             http_allow_host: lookup(HTTP_ALLOW_HOST).unwrap_or_default(),
+            deterministic_functions: lookup(DETERMINISTIC_FUNCTIONS).unwrap_or_default(),
             invalid,
         }
     }

@@ -1,7 +1,6 @@
 //! Copies the SQLite extensions into the data directory and makes them available (`-extensions-path`).
 
 use std::{
-    env,
     fs::{self, File},
     io::{self, Read as _, Seek as _},
     os::unix::fs::DirBuilderExt as _,
@@ -80,10 +79,7 @@ fn load_in(root: &Path, config: &Config) -> Result<&'static [String], String> {
         gather(path, &directory)?;
     }
 
-    let variable = env::var("RQ_DETERMINISTIC_FUNCTIONS").unwrap_or_default();
-    let listed = variable.split(',').chain(config.deterministic_functions.split(','));
-    let listed: Vec<_> = listed.map(|name| name.trim().trim_end_matches("()").to_owned()).collect();
-    rq_node::use_extensions(&directory, &kept, &listed).map_err(|error| {
+    rq_node::use_extensions(&directory, &kept, &config.deterministic_functions).map_err(|error| {
         // A static binary can load the system's C library only if it matches the linked version.
         let advice = if cfg!(target_feature = "crt-static") {
             ". This rqd is statically linked, so many extensions cannot work: install the .deb or .rpm package, or \
