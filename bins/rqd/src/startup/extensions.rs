@@ -17,10 +17,7 @@ use crate::config::Config;
 /// # Errors
 /// A message that says which path or extension cannot be used.
 pub(super) fn load(config: &Config) -> Result<(), String> {
-    let names = load_in(&config.data_directory.join("extensions"), config)?;
-    if !names.is_empty() {
-        tracing::info!(component = "db", "loaded extensions: {}", names.join(", "));
-    }
+    load_in(&config.data_directory.join("extensions"), config)?;
     if let Some(notice) = unlisted_functions() {
         tracing::info!(component = "db", "{notice}");
     }
@@ -63,12 +60,12 @@ fn unlisted_functions() -> Option<String> {
     })
 }
 
-/// Copies the extensions below `root`, loads them, and returns their names.
-fn load_in(root: &Path, config: &Config) -> Result<&'static [String], String> {
+/// Copies the extensions below `root`, and loads them.
+fn load_in(root: &Path, config: &Config) -> Result<(), String> {
     let (directory, kept) = (root.join("rq-used"), root.join("kept"));
     let failed = |error: io::Error| format!("{}: {error}", directory.display());
     if config.extension_paths.is_empty() && !kept.exists() {
-        return Ok(&[]);
+        return Ok(());
     }
     match fs::remove_dir_all(&directory) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed(error)),
@@ -79,7 +76,7 @@ fn load_in(root: &Path, config: &Config) -> Result<&'static [String], String> {
         gather(path, &directory)?;
     }
 
-    rq_node::use_extensions(&directory, &kept, &config.deterministic_functions).map_err(|error| {
+    let names = rq_node::use_extensions(&directory, &kept, &config.deterministic_functions).map_err(|error| {
         // A static binary can load the system's C library only if it matches the linked version.
         let advice = if cfg!(target_feature = "crt-static") {
             ". This rqd is statically linked, so many extensions cannot work: install the .deb or .rpm package, or \
@@ -88,7 +85,11 @@ fn load_in(root: &Path, config: &Config) -> Result<&'static [String], String> {
             ""
         };
         format!("failed to open store: failed to create on-disk database: {error}{advice}")
-    })
+    })?;
+    if !names.is_empty() {
+        tracing::info!(component = "db", "loaded extensions: {}", names.join(", "));
+    }
+    Ok(())
 }
 
 /// Copies the files of a directory or an archive, or a single file. A later file replaces one with the same name.
