@@ -2,6 +2,10 @@
 
 use crate::{Check, Cluster, Member, Problem, Severity};
 
+/// The text of the problem, before the list of voters.
+pub const SUBJECT: &str =
+    "SQL uses 'localtime' or 'utc', but the cluster's time zone is not that of these voters";
+
 /// The problem, if any member uses the zone and any voter has another. `rqctl status` then fails.
 pub fn problem(cluster: &Cluster) -> Option<Problem> {
     let flag = |member: &Member, name: &str| {
@@ -18,12 +22,25 @@ pub fn problem(cluster: &Cluster) -> Option<Problem> {
         return None;
     }
 
-    let what = format!(
-        "SQL uses 'localtime' or 'utc', but the cluster's time zone is not that of these voters: {}",
-        ids.join(", ")
-    );
-    let advice = "start all voters with the same TZ, as with rqctl node roll --accept settings. The \
-                  cluster adopts that zone once they are all reachable and upgraded, without \
-                  -stay-compatible: rqctl manual sql";
+    let what = format!("{SUBJECT}: {}", ids.join(", "));
+    let stays_compatible = |member: &Member| {
+        let state = member.state.as_ref();
+        state.is_ok_and(|state| state.document["setup"]["stay-compatible"].is_string())
+    };
+    let advice = if has_member_without_zone(cluster) || cluster.members.iter().any(stays_compatible)
+    {
+        "the zone is UTC until all members are upgraded, and run without -stay-compatible. Complete \
+         the upgrade with the same TZ on all voters, or start them with TZ=UTC to keep the present \
+         results: rqctl manual sql"
+    } else {
+        "start all voters with the same TZ, as with rqctl node roll --accept settings. The cluster \
+         adopts that zone once they are all reachable: rqctl manual sql"
+    };
     Some(Problem::new(what, advice).rated(Check::Settings, Severity::Warning))
+}
+
+/// Whether a member runs the previous release, which always uses UTC and never reports the problem.
+pub fn has_member_without_zone(cluster: &Cluster) -> bool {
+    let mut states = cluster.members.iter().flat_map(|member| &member.state);
+    states.any(|state| state.document["local_time"].is_null())
 }

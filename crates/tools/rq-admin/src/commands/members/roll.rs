@@ -81,7 +81,7 @@ pub(super) async fn run(
     interruption::set_remainder("no node was restarted");
     let baseline = match baseline {
         Some(baseline) => baseline,
-        None => Baseline::of(&Box::pin(roll_findings::collect(client, &rated.cluster)).await),
+        None => Box::pin(Baseline::collect(client, &rated.cluster)).await,
     };
     let mut rollout =
         Rollout { context, client, args, within, baseline, pending, restarted: Vec::new() };

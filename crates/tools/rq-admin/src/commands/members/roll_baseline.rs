@@ -9,9 +9,11 @@ use std::{
     hash::{DefaultHasher, Hasher as _},
 };
 
+use rq_client::Client;
 use rq_terminal::failure::{Exit, Failure};
 
-use super::roll_findings::Finding;
+use super::roll_findings::{self, Finding};
+use crate::cluster::Cluster;
 
 /// The number of hexadecimal digits in the fingerprint of a finding.
 const FINGERPRINT_DIGITS: usize = 6;
@@ -21,6 +23,13 @@ const FINGERPRINT_DIGITS: usize = 6;
 pub(super) struct Baseline(BTreeSet<String>);
 
 impl Baseline {
+    /// The baseline of a roll that begins now.
+    pub(super) async fn collect(client: &Client, cluster: &Cluster) -> Self {
+        let mut findings = roll_findings::collect(client, cluster).await;
+        findings.extend(roll_findings::unreported(cluster));
+        Self::of(&findings)
+    }
+
     pub(super) fn of(findings: &[Finding]) -> Self {
         Self(findings.iter().map(|finding| fingerprint(&finding.identity)).collect())
     }
@@ -70,7 +79,7 @@ mod tests {
 
     use rq_api::nodes::{Contact, Node};
     use rq_health::{
-        Cluster, Impairment, ImpairmentKind, Member, MemberStatus,
+        Impairment, ImpairmentKind, Member, MemberStatus,
         store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUPS_INACCESSIBLE},
         warnings::{ReportedWarning, WarningKind},
     };

@@ -6,7 +6,7 @@
 use futures_util::future::join_all;
 use rq_client::{Client, Host};
 use rq_health::{
-    Check, Impairment, ImpairmentKind, Problem,
+    Check, Impairment, ImpairmentKind, Problem, local_time,
     store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
 };
 use tokio::time::timeout;
@@ -68,6 +68,15 @@ pub(super) async fn collect(client: &Client, cluster: &Cluster) -> Vec<Finding> 
     );
     let addresses = advertised.into_iter().chain(configured).flatten();
     addresses.chain(from_status(cluster, certificates)).collect()
+}
+
+/// The findings that may already hold, although no member can report them before its upgrade.
+pub(super) fn unreported(cluster: &Cluster) -> Option<Finding> {
+    local_time::has_member_without_zone(cluster).then(|| other_zone(String::new()))
+}
+
+fn other_zone(message: String) -> Finding {
+    Finding::of_cluster(Check::Settings.name(), "time zone", message)
 }
 
 async fn advertised_address(client: &Client, member: &Member) -> Option<Finding> {
@@ -136,6 +145,10 @@ pub(super) fn from_status(cluster: &Cluster, more: Vec<Problem>) -> Vec<Finding>
     for Problem { what, check, severity, .. } in [rq_health::problems(&rest), more].concat() {
         // An upgraded node may report a problem that the schema has had before.
         if matches!(check, Check::Versions | Check::Schema) {
+            continue;
+        }
+        if what.starts_with(local_time::SUBJECT) {
+            findings.push(other_zone(what));
             continue;
         }
         // A second problem with the same words is a new one.
