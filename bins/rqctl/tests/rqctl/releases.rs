@@ -77,3 +77,14 @@ fn status_and_other_commands_name_the_step_for_an_older_node() {
         assert!(ended.stderr.contains("rqctl runbook upgrade"), "{ended:?}");
     }
 }
+
+#[test]
+fn a_script_that_an_older_node_has_run_is_reported_as_done() {
+    let home = home();
+    fs::write(home.path().join("new.sql"), "CREATE TABLE t (a);").unwrap();
+    let server = cluster_of("0.10.0", "rqd/0.10.0");
+    let ended = run(&home, &["load", "new.sql", "--yes", "--host", &server.address]);
+    assert_eq!(ended.code, Some(0), "{ended:?}");
+    assert!(format!("{ended:?}").contains("new.sql was run on nodes 1, 2, 3"), "{ended:?}");
+    assert!(ended.stderr.contains("rqctl runbook upgrade"), "{ended:?}");
+}

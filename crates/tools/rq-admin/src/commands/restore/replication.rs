@@ -74,7 +74,8 @@ async fn last_entry(client: &Client) -> Option<u64> {
 async fn spread(client: &Client) -> Replication {
     let mut goal = last_entry(client).await;
     loop {
-        match Cluster::survey(client).await {
+        // The change is already made, so an unsupported release is no longer a reason to fail.
+        match Cluster::survey_any_release(client).await {
             Ok(cluster) => {
                 let applied = |member: &Member| Some(member.state.as_ref().ok()?.applied_index);
                 goal = goal.or_else(|| applied(cluster.leader()?));
