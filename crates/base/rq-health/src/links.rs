@@ -62,6 +62,8 @@ pub enum Cause {
     Secret = 5,
     /// The host name does not resolve.
     Dns = 6,
+    /// The releases of the two nodes cannot share a cluster.
+    Version = 7,
     /// No connection can be opened, for any other reason.
     #[serde(other)]
     NoConnection = 0,
@@ -75,6 +77,7 @@ impl Cause {
             (PeerErrorKind::Tls, Self::Tls),
             (PeerErrorKind::Secret, Self::Secret),
             (PeerErrorKind::Dns, Self::Dns),
+            (PeerErrorKind::Version, Self::Version),
             (PeerErrorKind::ConnectionRefused, Self::Refused),
         ];
         let known = causes.into_iter().find(|(kind, _)| failure.is(*kind));
@@ -83,8 +86,15 @@ impl Cause {
 
     /// Decodes the number of a cause, which may come from a later release.
     pub fn from_number(number: u32) -> Self {
-        let causes =
-            [Self::NoResponse, Self::Refused, Self::Expired, Self::Tls, Self::Secret, Self::Dns];
+        let causes = [
+            Self::NoResponse,
+            Self::Refused,
+            Self::Expired,
+            Self::Tls,
+            Self::Secret,
+            Self::Dns,
+            Self::Version,
+        ];
         causes.into_iter().find(|cause| *cause as u32 == number).unwrap_or(Self::NoConnection)
     }
 
@@ -105,6 +115,7 @@ impl Cause {
             }
             Self::Secret => "give all nodes the same -cluster-secret-file",
             Self::Dns => "correct the DNS record, or the resolver of the calling host",
+            Self::Version => "give all nodes the same version: rqctl runbook upgrade",
         }
     }
 }
@@ -118,6 +129,7 @@ impl fmt::Display for Cause {
             Self::Tls => "new connections fail in TLS",
             Self::Secret => "new connections fail because of the cluster secret",
             Self::Dns => "the host name does not resolve",
+            Self::Version => "the nodes' releases are incompatible",
             Self::NoConnection => "no connection can be opened",
         })
     }

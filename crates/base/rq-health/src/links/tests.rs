@@ -112,3 +112,10 @@ fn the_links_to_a_member_that_has_just_restarted_raise_no_alarm() {
         assert_eq!(Verdict::of(&cluster, Vec::new()).state, state);
     }
 }
+
+#[test]
+fn a_link_to_an_incompatible_release_is_no_fault_of_the_network() {
+    let cause = Cause::of(&PeerFailure::new("too old", &[PeerErrorKind::Version]));
+    assert_eq!(Cause::from_number(cause as u32), cause);
+    assert!(cause.advice().ends_with("rqctl runbook upgrade"), "{cause:?}");
+}

@@ -21,10 +21,11 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::{Stream, StreamExt as _, stream::FuturesUnordered};
 use rq_sync::lock;
-use rq_text::recover::RecoverCommand;
+use rq_text::{peer::PeerErrorKind, recover::RecoverCommand};
 use tokio::time::Instant;
 
 use crate::{
+    Error,
     base::{disk_state::DiskState, observe::status::Explanation, sqlite_version::SqliteVersion},
     control::consistency::{Checks, PAUSE_FACTOR},
     replication::{
@@ -46,6 +47,8 @@ pub(crate) struct Polled {
     pub(crate) raft_id: u64,
     peer: Peer,
     is_member: bool,
+    /// Whether the node is running, but with a release that this node does not call.
+    is_incompatible: bool,
     /// `None` if the node is unreachable.
     pub(crate) report: Option<Metadata>,
 }
@@ -78,9 +81,13 @@ pub(crate) fn poll<'a>(
     peers.remove(&identity.raft_id);
     let requests = peers.into_iter().map(|(raft_id, (peer, is_member))| async move {
         let address = identity.address(raft_id, &peer.raft_addr);
-        let report = node.replication.client.metadata(&address, CONTACT_TIMEOUT).await.ok();
-        let report = report.filter(|it| it.raft_id == raft_id && it.cluster == identity.id());
-        Polled { raft_id, peer, is_member, report }
+        let report = node.replication.client.metadata(&address, CONTACT_TIMEOUT).await;
+        let is_incompatible = matches!(
+            &report,
+            Err(Error::Unreachable(failure)) if failure.is(PeerErrorKind::Version)
+        );
+        let report = report.ok().filter(|it| it.raft_id == raft_id && it.cluster == identity.id());
+        Polled { raft_id, peer, is_member, is_incompatible, report }
     });
     requests.collect::<FuturesUnordered<_>>()
 }
@@ -113,6 +120,8 @@ pub(crate) async fn advance(node: &Checks, parked: &ParkedEntry, version: Sqlite
             Explanation::new(format!("node {} cannot send one yet", other.peer.name))
         } else if consensus.sqlite_of(node.base.identity.raft_id).is_none() {
             Explanation::new("this node is not a member")
+        } else if let Some(explanation) = awaited_release(&others) {
+            explanation
         } else if missing.is_empty() {
             run_anyway(node, index, committed, version, "no member has applied them");
             Explanation::default()
@@ -127,6 +136,19 @@ pub(crate) async fn advance(node: &Checks, parked: &ParkedEntry, version: Sqlite
                 ),
             )
         };
+}
+
+/// Names the members that may have applied the entry, but can send their database only after an upgrade.
+fn awaited_release(others: &[Polled]) -> Option<Explanation> {
+    let incompatible = others.iter().filter(|other| other.is_member && other.is_incompatible);
+    let names: Vec<_> = incompatible.map(|other| other.peer.name.as_str()).collect();
+    (!names.is_empty()).then(|| {
+        let names = names.join(" and node ");
+        Explanation::with_remedy(
+            &format!("the release of node {names} is too old to send one"),
+            "Stop all nodes, and upgrade them together: rqctl runbook upgrade".to_owned(),
+        )
+    })
 }
 
 /// Runs the entry at which this node is parked, although an unreachable member may have acknowledged another effect.
@@ -148,6 +170,13 @@ pub(crate) async fn force(node: &Checks, index: u64) -> Result<(), String> {
     {
         return Err(format!(
             "node {} can provide the effect of entry {index}: wait for the copy, or stop that node",
+            other.peer.name
+        ));
+    }
+    if let Some(other) = others.iter().find(|other| other.is_member && other.is_incompatible) {
+        return Err(format!(
+            "node {} may have the effect of entry {index}, but its release is too old to send it: \
+             upgrade that node (rqctl runbook upgrade)",
             other.peer.name
         ));
     }
@@ -203,4 +232,27 @@ fn run_anyway(node: &Checks, first: u64, committed: u64, version: SqliteVersion,
     );
     node.state.engine.parking.permit_any_sqlite(last);
     node.state.engine.applier.resume();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_running_member_of_an_older_release_is_upgraded_instead_of_given_up() {
+        let polled = |name: &str, is_member, is_incompatible| {
+            let peer = Peer { name: name.to_owned(), ..Peer::default() };
+            Polled { raft_id: 1, peer, is_member, is_incompatible, report: None }
+        };
+        let others = [
+            polled("down", true, false),
+            polled("removed", false, true),
+            polled("old", true, true),
+        ];
+        assert!(awaited_release(&others[..2]).is_none());
+
+        let Explanation { text, remedy } = awaited_release(&others).unwrap();
+        assert_eq!(text, "the release of node old is too old to send one");
+        assert!(remedy.unwrap().ends_with("rqctl runbook upgrade"));
+    }
 }
