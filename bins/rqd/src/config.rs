@@ -231,7 +231,8 @@ impl Config {
             history_keep: history_keep(&cli.own.history_keep)?,
             retention_problems: retention_problems(cli),
             check_interval: non_negative("check-interval", cli.own.check_interval)?,
-            compatible_with: compatible_release(&cli.own.stay_compatible)?,
+            // `refusals` reports an invalid value.
+            compatible_with: cli.own.stay_compatible.parse().ok(),
             only_check: cli.file.check.0,
             data_directory,
             node_id: given(&cli.general.node_id),
@@ -279,12 +280,6 @@ impl Config {
         let scheme = if self.http.tls.is_some() { "https" } else { "http" };
         format!("{scheme}://{}", self.http.advertised)
     }
-}
-
-fn compatible_release(text: &str) -> Result<Option<CompatibleRelease>, ConfigError> {
-    given(text).map(|text| text.parse()).transpose().map_err(|reason| {
-        ConfigError::fatal(format!("invalid value {text:?} for -stay-compatible: {reason}"))
-    })
 }
 
 /// Says so if `-stay-compatible` names another release than the one that it means.

@@ -9,6 +9,7 @@
 
 use std::{fs, io, path::Path};
 
+use rq_node::CompatibleRelease;
 use serde_json::Value;
 
 use crate::{
@@ -23,6 +24,7 @@ use crate::{
 const RULES: &[fn(&Cli) -> Vec<String>] = &[
     invalid_variables,
     empty_protections,
+    unsupported_downgrade,
     incomplete_verification,
     anonymous_access,
     open_raft_port,
@@ -49,6 +51,14 @@ fn empty_protections(cli: &Cli) -> Vec<String> {
         )
     };
     empty.map(message).collect()
+}
+
+/// With a release that it cannot honor, a node would complete the upgrade.
+fn unsupported_downgrade(cli: &Cli) -> Vec<String> {
+    let text = &cli.own.stay_compatible;
+    let reason = text.parse::<CompatibleRelease>().err().filter(|_| !text.trim().is_empty());
+    let message = |reason| format!("invalid value {text:?} for -stay-compatible: {reason}");
+    Vec::from_iter(reason.map(message))
 }
 
 /// Flags that ask for the verification of certificates, but would not get it.

@@ -42,6 +42,16 @@ fn a_flag_that_protects_must_not_be_empty() {
 }
 
 #[test]
+fn only_the_previous_release_can_stay_compatible() {
+    assert_refusals(&[
+        ("-stay-compatible=0.8", "only with 0.11"),
+        ("-stay-compatible=true", "only with 0.11"),
+        ("-stay-compatible=0.10", ""),
+        ("-stay-compatible=0.11", ""),
+    ]);
+}
+
+#[test]
 fn the_verification_of_clients_needs_a_ca() {
     assert_refusals(&[
         ("-http-cert=c -http-verify-client", "requires -http-ca-cert"),
