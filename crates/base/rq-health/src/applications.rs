@@ -89,11 +89,9 @@ fn outage(application: &ApplicationStatus) -> Option<Problem> {
         ApplicationState::Stopping => ("is stopping", wait, Severity::Note),
         ApplicationState::Stopped => ("is stopped", start, Severity::Warning),
         ApplicationState::Restoring => {
-            let advice = format!(
-                "wait for the restore. If it was interrupted, the application resumes after 20 s; with rq 0.4.0, run {}",
-                command(application, "start")
-            );
-            ("is stopped for a restore", advice, Severity::Warning)
+            let advice =
+                "wait for the restore. If it was interrupted, the application resumes after 20 s";
+            ("is stopped for a restore", advice.to_owned(), Severity::Warning)
         }
         ApplicationState::Down if application.standbys.is_empty() => {
             ("runs nowhere", start, Severity::Critical)

@@ -46,7 +46,7 @@ pub(crate) async fn remove(call: &mut HttpCall<'_>) -> Reply {
 }
 
 /// Rejects a removal after which the reachable voters are not a quorum. The check runs on the node that receives the
-/// request, so it also protects a cluster whose leader is of an earlier release.
+/// request.
 async fn check_quorum_without(node: &Node, name: &str) -> Result<(), Error> {
     if !node.members().iter().any(|member| member.id == name && member.voter) {
         return Ok(());

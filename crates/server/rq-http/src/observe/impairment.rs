@@ -1,6 +1,4 @@
 //! Describes the node's impairments for `/status` and the metrics.
-//!
-//! Members and tools up to 0.5.0 recognize an impairment by its message. Later ones read its kind.
 
 use rq_api::status::{
     self as shown, EXCLUDED, LOG_WAITS, NOT_APPLIED, SLOW_TRANSACTION, WRITES_REFUSED, WRITES_WAIT,
@@ -38,7 +36,7 @@ const REPAIR_REMEDY: &str =
 /// The entry of `store.impairment_details`.
 pub(super) fn details(impairment: &Impairment) -> rq_health::Impairment {
     let (blocks_writes, remedy) = match impairment {
-        Impairment::SlowEntry { .. } => (true, None),
+        Impairment::SlowEntry { .. } | Impairment::LogHangs => (true, None),
         Impairment::SlowTransaction { id, .. } => {
             (true, Some(rq_health::Impairment::slow_transaction_remedy(&format!("{id:016x}"))))
         }
@@ -46,12 +44,8 @@ pub(super) fn details(impairment: &Impairment) -> rq_health::Impairment {
         Impairment::MajorityFull { node, .. } => {
             (false, Some(format!("free disk space on node {node}: rqctl runbook full-disk")))
         }
-        // The remedy is sent for the tools of earlier releases.
-        Impairment::LogHangs => (true, Some(rq_health::Impairment::HUNG_LOG_REMEDY.to_owned())),
         Impairment::ApplyStalled { remedy, .. } => (false, remedy.clone()),
         Impairment::Diverged { is_outvoted: false, .. } => (false, Some(REPAIR_REMEDY.to_owned())),
-        // The tools of earlier releases have no advice for this kind.
-        Impairment::Damaged { .. } => (false, Some(DAMAGE_REMEDY.to_owned())),
         _ => (false, None),
     };
     rq_health::Impairment {

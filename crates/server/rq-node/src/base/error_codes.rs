@@ -5,7 +5,7 @@ use rq_text::peer::PeerFailure;
 /// Further codes of one error are ignored.
 const CODES_MAX: usize = 64;
 
-/// A message of its own, so that an empty list differs from the absence of one in older releases.
+/// The codes of one error. Peers expect this message even if it is empty.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(crate) struct ErrorCodes {
     /// Separated by spaces. A list of empty strings would need far more memory than its encoding.

@@ -239,7 +239,7 @@ impl ClusterSpace {
                 return None;
             }
             let floor = needed.saturating_add(metadata.space.map_or(0, |space| space.reserve));
-            // Older versions free no space for an entry, and report no capacity.
+            // A member frees space for an entry only if no other program uses its database.
             let free = match metadata.disk_report {
                 Some(report) if metadata.database_user.is_none() => {
                     report.capacity.saturating_sub(size.total)

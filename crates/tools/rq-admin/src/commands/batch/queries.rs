@@ -107,8 +107,8 @@ impl Queries {
 
     /// The write of one batch, given [`Key::list`]. It changes nothing if the schema has changed.
     ///
-    /// All batches have the same text. The job's ID is also an alias in it, because `undo --like`
-    /// ignores comments on nodes before 0.8.0.
+    /// All batches have the same text. The job's ID is also an alias in it, by which `undo --like`
+    /// finds them.
     pub(super) fn write(&self, job: &str, keys: String) -> Statement {
         let BatchStatement { verb, assignments, from, condition, .. } = &self.statement;
         let mut sql = format!("{verb} {}", self.target());

@@ -309,7 +309,7 @@ async fn wait_for_transactions(
     let mut waiting = WaitIndicator::begin(context.progress());
     let end = Instant::now() + within.min(TRANSACTIONS_TIMEOUT);
     loop {
-        // rqlite and older versions report none, and have none.
+        // rqlite reports none, and has none.
         let status = client
             .status()
             .await

@@ -147,8 +147,8 @@ impl Directories {
         let Staging { id, limit, bytes, local_patterns, deployment } = staging;
         if deployment.is_none() && self.active(name).is_ok_and(|row| row.deployment != 0) {
             return Err(CallError::rejected(format!(
-                "{name} is a Compose project, whose files must be restored together with their images; use rqctl 0.5.0 \
-                 or later, and a restore point of that project"
+                "{name} is a Compose project, whose files must be restored together with their images; use \
+                 a restore point of that project"
             )));
         }
         if self.find(name, |it| it.id == id).is_some() {

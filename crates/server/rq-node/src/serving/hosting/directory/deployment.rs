@@ -54,7 +54,7 @@ pub(super) fn check_host(row: &ControlRow, renewal: &Renewal) -> CallResult<()> 
         return Ok(());
     }
     Err(CallError::rejected(format!(
-        "{} is a Compose project; run it with --compose instead of a command, with rqctl 0.5.0 or later",
+        "{} is a Compose project; run it with --compose instead of a command",
         row.name
     )))
 }
