@@ -269,9 +269,9 @@ fn a_cluster_that_restarts_empty_takes_no_writes_until_it_is_restored() {
 fn every_restore_can_be_undone() {
     for (has_archive, kept) in [(false, "is kept in "), (true, "is kept as restore point")] {
         let mut desk = Desk::new();
-        let archive = if has_archive { desk.name("archive") } else { String::new() };
         let node = Node::builder()
-            .flags(["-node-id", "1", "-archive", &archive, "-archive-interval", "1h"])
+            .flags(["-node-id", "1", "-archive-interval", "1h"])
+            .flags(has_archive.then(|| format!("-archive={}", desk.name("archive"))))
             .start();
         desk.connect(&node);
         // Until the archive exists, a restore keeps a backup instead of a restore point.
