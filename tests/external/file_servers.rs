@@ -49,6 +49,11 @@ pub(crate) fn suites() -> Vec<Suite> {
             run: || survives_faults(&Server::webdav(false)),
         },
         Suite {
+            name: "file_servers::webdav::keeps_the_only_automatic_backup",
+            need: need_webdav,
+            run: keeps_the_only_automatic_backup,
+        },
+        Suite {
             name: "file_servers::webdav::checks_both_sides",
             need: need_webdav,
             run: checks_both_sides,
@@ -238,6 +243,34 @@ fn stores_everything(server: &Server) {
     for flags in [["-auto-restore", &file], ["-restore-from", &archive]] {
         assert_eq!(start(&flags).value("SELECT v FROM t"), 7);
     }
+}
+
+/// A backup with a fixed name has a copy while it is replaced, because the server may delete it first.
+fn keeps_the_only_automatic_backup() {
+    let server = Server::webdav(false);
+    let sub = json!({ "url": server.url("auto"), "name": "db" });
+    let config = json!({ "type": "webdav", "interval": "200ms", "no_compress": true, "sub": sub })
+        .to_string();
+    let start =
+        |flag| Node::builder().variable("WEBDAV_PASSWORD", PASSWORD).flags([flag, &config]).start();
+    let [backup, spare] =
+        ["db", "db.previous"].map(|name| server.desk.path("disk/auto").join(name));
+    let mut node = start("-auto-backup");
+    for value in ["first", "second"] {
+        node.execute(&json!([format!("CREATE TABLE {value}_table AS SELECT 7 AS v")]).to_string());
+        wait_until("the backup is replaced", || {
+            server.desk.run(&format!("grep -q {value}_table disk/auto/db")).0 == 0
+                && !spare.exists()
+        });
+    }
+
+    // The disk has space for the copy, but not for the new backup. The original is then lost too.
+    server.desk.ok("cat /dev/zero > disk/filler || truncate -s -1M disk/filler");
+    node.execute(r#"["INSERT INTO first_table VALUES (randomblob(2000000))"]"#);
+    wait_until("the backup fails", || node.log().contains("failed to upload"));
+    node.stop();
+    fs::remove_file(backup).unwrap();
+    assert_eq!(start("-auto-restore").value("SELECT v FROM second_table"), 7);
 }
 
 fn survives_faults(server: &Server) {

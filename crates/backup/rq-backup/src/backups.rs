@@ -1,5 +1,7 @@
 //! Makes a backup at an interval, if this node is the leader and the database has changed.
 
+mod protection;
+
 use std::{
     convert::Infallible,
     error,
@@ -117,6 +119,8 @@ struct BackupHistory {
     last: LastBackup,
     /// The index of the last change in the backup that this process has made of a damaged database.
     damaged_index: u64,
+    /// The name of the last backup, if the configured one holds a backup that must not be overwritten.
+    other_name: Option<String>,
     /// When and why the last attempt failed, if it did. The stored backup may then be older than the state says.
     failure: Option<(Timestamp, String)>,
     /// When and why the check of the store's settings failed, until it or a backup succeeds.
@@ -151,6 +155,9 @@ struct LastBackup {
 pub struct Status {
     /// Where backups are stored.
     pub upload_destination: String,
+    /// The name of the last backup, if the destination holds a backup that must not be overwritten.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stored_as: Option<String>,
     /// The interval between backups.
     pub upload_interval: String,
     /// When the last backup was stored; year 1 if there is none.
@@ -303,25 +310,19 @@ impl<D: Database> Backups<D> {
         if self.database.reports_damage() {
             return self.back_up_damaged(index, &origin, stop).await;
         }
+        let is_recovered = unless_stopped(stop, Box::pin(self.recover_spare())).await?;
         let last = self.last_origin(stop).await?;
         // After a failure, back up again: the stored backup may have failed its verification.
-        if self.state().failure.is_none() && last.as_ref().is_some_and(|last| last.is_same(&origin))
-        {
+        let has_failed = is_recovered || self.state().failure.is_some();
+        if !has_failed && last.as_ref().is_some_and(|last| last.is_same(&origin)) {
             let mut state = self.state();
             state.counts.num_uploads_skipped_id += 1;
             state.last.index = index;
             return Ok(());
         }
-        if let Some(foreign) = last.filter(|last| last.is_foreign(&origin))
-            && !self.has_restored(foreign.position())
-        {
-            self.keep_foreign(&foreign, stop).await?;
-        }
         let (began, time) = (Instant::now(), self.database.now());
-        let name = match self.config.store.path() {
-            path if self.config.timestamp => name::stamped(path, time),
-            path => path.to_owned(),
-        };
+        let name = Box::pin(self.choose_name(last, &origin, time, stop)).await?;
+        let spare = unless_stopped(stop, Box::pin(self.make_spare(&name))).await?;
         let before_commit = || {
             if self.database.reports_damage() {
                 return Err(Error::DamageReported);
@@ -329,13 +330,19 @@ impl<D: Database> Backups<D> {
             self.check_leadership()
         };
         let target = Target { name: &name, origin: &origin, time, before_commit: &before_commit };
-        let digest = self.store_database(Treatment::AsConfigured, target, stop).await?;
+        let stored = self.store_database(Treatment::AsConfigured, target, stop).await;
+        if let (Err(Error::DamageReported | Error::Copy(_)), Some(spare)) = (&stored, &spare) {
+            // Nothing was replaced.
+            unless_stopped(stop, Box::pin(self.remove_copy(spare))).await?;
+        }
+        let digest = stored?;
         let verified = if self.config.verify {
             self.verify(&name, &digest, stop).await?;
             Some(self.database.now())
         } else {
             None
         };
+        unless_stopped(stop, Box::pin(self.remove_redundant(&name, spare))).await?;
         self.record_success(index, began, &digest, verified);
         if let Some(keep) = self.config.keep
             && !self.database.reports_damage()
@@ -391,34 +398,6 @@ impl<D: Database> Backups<D> {
     fn has_restored(&self, position: Option<(&str, u64)>) -> bool {
         let Some((cluster, index)) = position else { return false };
         self.database.restored_from().is_some_and(|source| source.includes(cluster, index))
-    }
-
-    /// Keeps the last backup of another cluster from being replaced or pruned: this node may have been started empty by mistake.
-    async fn keep_foreign(&self, origin: &Origin, stop: &mut Stop) -> Result<(), Error> {
-        let Some(cluster) = &origin.cluster else { return Ok(()) };
-        let store = &self.config.store;
-        let name = crate::newest::preserved_name(store.path(), cluster);
-        let copied = async {
-            let newest = if self.config.timestamp { store.newest().await? } else { None };
-            store.copy(newest.as_deref().unwrap_or(store.path()), &name).await?;
-            self.foreign.record_preserved(store, &name, origin, self.database.cluster()).await;
-            Ok(())
-        };
-        let outcome = match unless_stopped(stop, copied).await {
-            Ok(()) => {
-                format!(
-                    "is kept as {name}; -auto-restore refuses the newest backup while that file exists"
-                )
-            }
-            Err(Error::Stopped) => return Err(Error::Stopped),
-            // Continue after any error: some are permanent, like S3's limit of 5 GB per copy, and would block all backups.
-            Err(error) => format!("cannot be kept: {error}"),
-        };
-        tracing::warn!(
-            component = "uploader",
-            "the last backup at {store} is from another cluster, and {outcome}"
-        );
-        Ok(())
     }
 
     /// What the last backup, by any node, contains; `None` if that is not known.
@@ -573,6 +552,7 @@ impl<D: Database> Backups<D> {
         let LastBackup { index, made, took, verified } = state.last;
         let failure = state.failure.clone().or_else(|| state.inaccessible.clone());
         let access_verified = state.is_access_verified;
+        let stored_as = state.other_name.clone();
         let access_error = state.inaccessible.clone().map(|(_, reason)| reason);
         drop(state);
         // After a change of leader, this node's last error is no longer relevant.
@@ -582,6 +562,7 @@ impl<D: Database> Backups<D> {
         let time = |time: Timestamp| time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
         Status {
             upload_destination: self.config.store.to_string(),
+            stored_as,
             upload_interval: GoDuration::from(self.config.interval).to_string(),
             last_upload_time: made.map_or_else(|| "0001-01-01T00:00:00Z".to_owned(), time),
             last_upload_duration: took.to_string(),

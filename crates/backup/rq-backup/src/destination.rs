@@ -178,6 +178,10 @@ impl Destination {
         }
     }
 
+    pub(crate) fn is_webdav(&self) -> bool {
+        matches!(self.store.provider(), Some(Provider::WebDav | Provider::WebDavTls))
+    }
+
     /// See [`BlobStore::cold_storage_class`].
     pub(crate) fn cold_storage_class(&self) -> Option<&str> {
         self.store.cold_storage_class()
@@ -230,8 +234,8 @@ impl Destination {
             if self.id_key().is_none() {
                 let path = blob.local_path().unwrap_or(Path::new(name));
                 commit_despite_shutdown(&mut upload, stop).await?;
-                // The description must remain that of the last good backup.
-                if name == name::of_damaged(&self.name) {
+                // The description must remain that of the last backup under the configured name.
+                if name != self.name && !name::is_stamped(name, &self.name) {
                     return Ok(digest);
                 }
                 let timestamp = time.as_millisecond();

@@ -200,7 +200,9 @@ impl ForeignBackups {
 }
 
 /// Treats a denied read as that of a missing object: S3 responds so to a client that may not list the bucket.
-fn missing_if_denied<T: Default>(read: Result<T, rq_blob::Error>) -> Result<T, rq_blob::Error> {
+pub(crate) fn missing_if_denied<T: Default>(
+    read: Result<T, rq_blob::Error>,
+) -> Result<T, rq_blob::Error> {
     match read {
         Err(error) if error.is_unauthorized() => Ok(T::default()),
         other => other,

@@ -18,6 +18,16 @@ pub(crate) fn of_damaged(path: &str) -> String {
     format!("{path}.damaged")
 }
 
+/// The name of the copy that is kept while the backup `path` is replaced.
+pub(crate) fn of_spare(path: &str) -> String {
+    format!("{path}.previous")
+}
+
+/// The name under which `cluster` keeps the backup of unknown origin that it has found at `path`.
+pub(crate) fn of_unidentified(path: &str, cluster: &str) -> String {
+    format!("{path}.before-{cluster}")
+}
+
 /// Whether `found` is `path` with a timestamp.
 pub(crate) fn is_stamped(found: &str, path: &str) -> bool {
     let ((prefix, last), (found_prefix, found_last)) = (split(path), split(found));

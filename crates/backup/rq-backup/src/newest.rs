@@ -81,8 +81,9 @@ pub async fn restore_objection(
         let preserved = preserved.join(", ");
         format!(
             "the newest backup at {store} is from a different cluster than earlier ones, as after a restart with an empty \
-             disk. The last backup of each earlier cluster is preserved: {preserved}. To restore one, {choose}. To restore \
-             the newest backup instead, move the preserved ones elsewhere"
+             disk. The last backup of each earlier cluster is preserved: {preserved}. A later cluster that could not copy \
+             the backup has such a name too, so compare their times. To restore one, {choose}. To restore the newest \
+             backup instead, move the preserved ones elsewhere"
         )
     } else {
         let previous = &names[hidden];

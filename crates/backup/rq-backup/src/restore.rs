@@ -123,8 +123,24 @@ async fn fetch(
     }
     let newest = if config.timestamp { store.newest().await? } else { None };
     let name = newest.unwrap_or_else(|| store.path().to_owned());
-    let bytes = fetch_blob(&store.blob(&name)?, file).await?;
-    Ok((name, bytes, source))
+    let blob = store.blob(&name)?;
+    let error = match fetch_blob(&blob, file).await {
+        Ok(bytes) => return Ok((name, bytes, source)),
+        Err(error) => error,
+    };
+
+    // A failed replacement may have left only the spare copy.
+    let spare_name = name::of_spare(&name);
+    let spare = store.blob(&spare_name)?;
+    let may_be_missing = matches!(&error, Error::Store(cause)
+        if cause.is_missing() || matches!(cause, rq_blob::Error::File { .. }));
+    if may_be_missing
+        && spare.exists().await.unwrap_or(false)
+        && !blob.exists().await.unwrap_or(true)
+    {
+        return Ok((spare_name, Box::pin(fetch_blob(&spare, file)).await?, None));
+    }
+    Err(error)
 }
 
 async fn fetch_blob(blob: &rq_blob::Blob, file: &NamedTempFile) -> Result<u64, Error> {

@@ -270,3 +270,82 @@ async fn the_last_backup_of_another_cluster_is_neither_replaced_nor_pruned() {
         restarted.stop().await;
     }
 }
+
+/// Runs a node until it has stored one backup.
+async fn back_up(server: &Server, more: &str, cluster: &str, change: u64) {
+    let node = Node::start(&config(server, more), &MockDatabase::of_cluster(cluster, change));
+    node.until(|counts| counts.num_uploads_ok == 1).await;
+    node.stop().await;
+}
+
+/// Checks that `daily/db` with this suffix restores the database after `change`.
+async fn assert_restores(server: &Server, suffix: &str, change: u64) {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("restored");
+    let config = config(server, "").replace("daily/db", &format!("daily/db{suffix}"));
+    download(&RestoreConfig::read(&config, |_| None).unwrap(), &path).await.unwrap();
+    assert!(fs::read(path).unwrap() == MockDatabase::at(change).content(), "db{suffix}");
+}
+
+const COLD_COPY: (&str, &str, Fault) = ("PUT", ".of-real", Fault::Says(403, "InvalidObjectState"));
+
+#[tokio::test]
+async fn a_foreign_backup_that_cannot_be_copied_stays_until_it_is_moved() {
+    let server = Server::start().await;
+    back_up(&server, "", "real", 7).await;
+    server.plan(&[COLD_COPY; 10]);
+    let data = MockDatabase::of_cluster("empty", 1);
+    let node = Node::start(&config(&server, ""), &data);
+    node.until(|counts| counts.num_uploads_ok == 1).await;
+    assert_eq!(node.backups.status().stored_as.as_deref(), Some("daily/db.of-empty"));
+    assert_restores(&server, "", 7).await;
+    assert_restores(&server, ".of-empty", 1).await;
+
+    fs::remove_file(server.object("daily/db")).unwrap();
+    data.change.store(2, SeqCst);
+    node.until(|counts| counts.num_uploads_ok == 2).await;
+    assert_restores(&server, "", 2).await;
+    assert!(!server.object("daily/db.of-empty").exists());
+}
+
+#[tokio::test]
+async fn a_timestamped_foreign_backup_that_cannot_be_copied_is_not_pruned() {
+    let (server, more) = (Server::start().await, r#", "timestamp": true, "keep": 1"#);
+    back_up(&server, more, "real", 7).await;
+    let real = fs::read_dir(server.object("daily")).unwrap().next().unwrap().unwrap().path();
+    server.plan(&[COLD_COPY; 10]);
+    let data = MockDatabase::of_cluster("empty", 1);
+    data.seconds.store(1000, SeqCst);
+    let node = Node::start(&config(&server, more), &data);
+    node.until(|counts| counts.num_uploads_ok == 1).await;
+    node.wait_idle().await;
+    assert!(real.exists());
+}
+
+#[tokio::test]
+async fn a_backup_of_unknown_origin_is_kept_once() {
+    let server = Server::start().await;
+    fs::create_dir(server.object("daily")).unwrap();
+    fs::write(server.object("daily/db"), MockDatabase::at(7).content()).unwrap();
+    for change in [1, 2] {
+        back_up(&server, "", "new", change).await;
+        assert_restores(&server, "", change).await;
+    }
+    assert_restores(&server, ".before-new", 7).await;
+}
+
+#[tokio::test]
+async fn a_backup_that_fails_verification_leaves_its_predecessor() {
+    let server = Server::start().await;
+    back_up(&server, "", "real", 7).await;
+    server.plan(&[("GET", "daily/db", Fault::Altered)]);
+    let slow = config(&server, r#", "verify": true"#).replace("10ms", "2s");
+    let node = Node::start(&slow, &MockDatabase::of_cluster("real", 8));
+    node.until(|counts| counts.num_uploads_fail == 1).await;
+    node.stop().await;
+    assert_restores(&server, "", 7).await;
+
+    back_up(&server, r#", "verify": true"#, "real", 9).await;
+    assert_restores(&server, "", 9).await;
+    assert!(!server.object("daily/db.previous").exists());
+}
