@@ -343,6 +343,101 @@ fn status_warns_of_a_gap_and_of_a_dropped_message() {
     wait("the message is dropped", || desk.run("rqctl status").1.contains(warning));
 }
 
+/// Waits for the row `last`, and returns the entries so far: the inserted value of each, or `gap`.
+fn entries_until(received: &Mutex<Vec<Value>>, last: &str) -> Vec<String> {
+    let summarize = |entry: &Value| {
+        // Consumers that were written for rqlite rely on these keys.
+        assert!(entry["index"].is_u64() && entry["commit_timestamp"].is_i64(), "{entry}");
+        let event = entry["events"].as_array().unwrap().first();
+        assert_eq!(event.is_none(), entry["gap"].is_string(), "{entry}");
+        event.map_or("gap", |event| event["after"]["a"].as_str().unwrap()).to_owned()
+    };
+    let entries = || {
+        let received = received.lock().unwrap();
+        let entries = received.iter().flat_map(|message| message["payload"].as_array().unwrap());
+        let mut entries: Vec<_> = entries.map(summarize).collect();
+        entries.dedup();
+        entries
+    };
+    wait("the row is not delivered", || entries().iter().any(|entry| entry == last));
+    entries()
+}
+
+fn insert(node: &Node, text: &str) {
+    let body = json!(["CREATE TABLE IF NOT EXISTS t (a)", ["INSERT INTO t VALUES (?)", text]]);
+    node.execute(&body.to_string());
+}
+
+#[test]
+fn a_webhook_learns_of_a_restore_a_recovery_and_a_rebuild() {
+    let (desk, received) = (Desk::new(), Arc::default());
+    let config = json!({ "endpoint": endpoint(&received), "table_filter": "^t$", "transmit_min_backoff": "10ms" });
+    let archive = desk.name("archive");
+    let builder = Node::builder().flags(["-node-id=1", "-cdc-config", &config.to_string()]);
+    let mut node = builder.clone().flags(["-archive", &archive]).errors_expected().start();
+    insert(&node, "first");
+    node.stop();
+    node.restart();
+    insert(&node, "restarted");
+    assert_eq!(node.post("/db/load", node.get("/db/backup").body).status, 200);
+    insert(&node, "restored");
+    assert_eq!(entries_until(&received, "restored"), ["first", "restarted", "gap", "restored"]);
+
+    node.stop();
+    let peers = json!([{ "id": "1", "address": node.raft_addr() }]);
+    fs::write(node.directory().join("raft/peers.json"), peers.to_string()).unwrap();
+    node.restart();
+    insert(&node, "recovered");
+    assert_eq!(entries_until(&received, "recovered")[4..], ["gap", "recovered"]);
+
+    node.stop();
+    received.lock().unwrap().clear();
+    let rebuilt = builder.flags(["-restore-from", &archive]).errors_expected().start();
+    insert(&rebuilt, "rebuilt");
+    assert_eq!(entries_until(&received, "rebuilt"), ["gap", "rebuilt"]);
+}
+
+#[test]
+fn a_webhook_learns_of_unrecorded_and_of_dropped_changes() {
+    let (address, _) = rq_tests::free_addresses();
+    let config = json!({
+        "endpoint": format!("http://{address}/"), "transmit_max_retries": 2, "transmit_min_backoff": "10ms",
+    });
+    let flags = ["-cdc-config", &config.to_string()];
+
+    // The notice of the dropped message waits for the endpoint.
+    let node = Node::builder().flags(flags).errors_expected().start();
+    insert(&node, "dropped");
+    wait("nothing is dropped", || node.log().contains("dropped a batch"));
+    let received = Arc::default();
+    endpoint_at(&address, &received);
+    insert(&node, "delivered");
+    assert_eq!(entries_until(&received, "delivered"), ["gap", "delivered"]);
+    drop(node);
+
+    received.lock().unwrap().clear();
+    let mut node = Node::builder().errors_expected().start();
+    insert(&node, "unrecorded");
+    node.stop();
+    node.restart_with(&flags);
+    insert(&node, "recorded");
+    assert_eq!(entries_until(&received, "recorded"), ["gap", "recorded"]);
+}
+
+#[test]
+fn a_subscriber_that_resumes_on_another_cluster_gets_a_gap() {
+    let node = Node::builder().flags(["-record-changes"]).start();
+    let first = node.post("/db/execute?raft_index", r#"["CREATE TABLE t (a)"]"#);
+    let query = format!("?since={}", first.json()["raft_index"]);
+    insert(&node, "row");
+    let resume = |cluster: &str| {
+        Lines::follow(node.http_addr(), &query, &format!("{LINES}\r\nX-Rq-Cluster: {cluster}"))
+            .told()
+    };
+    assert!(resume("lost")["gap"].as_str().unwrap().contains("rebuilt"));
+    assert_eq!(rows(&resume(node.get("/nodes").header("x-rq-cluster").unwrap())).len(), 1);
+}
+
 #[test]
 fn changes_may_go_to_standard_output() {
     let directory = TempDir::new().unwrap();
@@ -361,6 +456,11 @@ fn changes_may_go_to_standard_output() {
     wait("nothing is printed", || !process.stdout().is_empty());
     let printed: Value = serde_json::from_str(&process.stdout()[0]).unwrap();
     assert_eq!(rows(&printed["payload"][0]), ["INSERT \"t\" null>1"]);
+
+    let mut connection = rq_tests::Connection::open(&http).unwrap();
+    let backup = connection.request(&Request::get("/db/backup")).unwrap().body;
+    connection.request(&Request::post("/db/load", backup)).unwrap();
+    wait("the gap is not printed", || process.stdout().iter().any(|line| line.contains("\"gap\"")));
 }
 
 #[test]

@@ -18,11 +18,14 @@ use rq_sync::lock;
 use serde_json::json;
 use tokio::{runtime::Handle, sync::watch};
 
-use super::undelivered::{RESPONSE_TIMEOUT, UndeliveredChanges};
+use super::undelivered::{NodeOrigin, RESPONSE_TIMEOUT, UndeliveredChanges};
 use crate::config::Config;
 
 /// How often the leader checks that its lease is still valid, and the delay before a failed request is retried.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The reason of the gap that follows a dropped message.
+const DROPPED: &str = "the endpoint did not accept a message within transmit_max_retries";
 
 /// Reads the configuration, if there is one.
 ///
@@ -62,6 +65,10 @@ impl CdcThread {
         let sender = Sender::new(push, node.id());
         let sender =
             Arc::new(sender.map_err(|error| format!("failed to create CDC Service: {error}"))?);
+        if sender.may_drop() {
+            // A gap is retried without limit, and the operator has chosen gaps over a growing queue.
+            node.limit_undelivered_changes();
+        }
         let (stop, stopping) = watch::channel(false);
         let waiting = Arc::new(AtomicU64::new(0));
         let progress = JobProgress::default();
@@ -69,6 +76,7 @@ impl CdcThread {
         show(slot, &sender, node, &waiting, progress.clone(), Arc::clone(&last_gap));
         let push = CdcSender {
             node: node.clone(),
+            origin: NodeOrigin::of(node, &config.data_directory),
             sender,
             stopping,
             // Invalid credentials are reported when the node joins.
@@ -137,6 +145,7 @@ fn show(
 /// The state of the sending thread.
 struct CdcSender {
     node: Node,
+    origin: NodeOrigin,
     sender: Arc<Sender>,
     stopping: watch::Receiver<bool>,
     /// Presented to other members when they are asked for changes.
@@ -193,17 +202,25 @@ impl CdcSender {
 
     /// Sends undelivered changes and then new ones, for as long as this node is the leader.
     fn lead(&self) {
-        let mut changes =
-            UndeliveredChanges::new(&self.node, &self.runtime, self.credentials.as_ref());
+        let mut changes = UndeliveredChanges::new(
+            &self.node,
+            self.origin,
+            &self.runtime,
+            self.credentials.as_ref(),
+        );
         while self.is_wanted() {
             let Some((batch, last)) = self.gather(&mut changes) else { continue };
             self.waiting.store(batch.entries() as u64, Ordering::Relaxed);
             let is_empty = batch.entries() == 0;
             let _delivery = self.progress.begin();
             let sending = self.sender.send(batch, || self.is_wanted());
-            let outcome = if is_empty { None } else { Some(self.runtime.block_on(sending)) };
+            let mut outcome = if is_empty { None } else { Some(self.runtime.block_on(sending)) };
             if outcome == Some(SendOutcome::Dropped) {
-                *lock(&self.last_gap) = Some(Instant::now());
+                // The dropped changes count as delivered only once the consumer knows of them.
+                let mut notice = Batch::default();
+                self.add_gap(&mut notice, last, DROPPED);
+                let sending = self.sender.send(notice, || self.is_wanted());
+                outcome = Some(self.runtime.block_on(sending));
             }
             self.waiting.store(0, Ordering::Relaxed);
             // A leader that was partitioned away cannot know which changes the other nodes have.
@@ -229,7 +246,7 @@ impl CdcSender {
             self.progress.set_failing(next.is_err());
             match next {
                 Ok(Some(Recorded::Entry { index, clock_ms, changes })) => {
-                    self.report_gap(gap.take());
+                    self.report_gap(&mut batch, gap.take());
                     self.sender.add(&mut batch, index, clock_ms, changes);
                     last = Some(index);
                 }
@@ -251,14 +268,19 @@ impl CdcSender {
             }
             deadline.get_or_insert_with(|| Instant::now() + config.batch_time_max);
         }
-        self.report_gap(gap);
+        self.report_gap(&mut batch, gap);
         last.map(|last| (batch, last))
     }
 
-    fn report_gap(&self, gap: Option<(u64, String)>) {
+    fn add_gap(&self, batch: &mut Batch, index: u64, reason: &str) {
+        self.sender.add_gap(batch, index, jiff::Timestamp::now().as_millisecond(), reason);
+        *lock(&self.last_gap) = Some(Instant::now());
+    }
+
+    fn report_gap(&self, batch: &mut Batch, gap: Option<(u64, String)>) {
         let Some((index, reason)) = gap else { return };
         self.sender.counts.gaps.fetch_add(1, Ordering::Relaxed);
-        *lock(&self.last_gap) = Some(Instant::now());
+        self.add_gap(batch, index, &reason);
         tracing::error!(
             component = "cdc-service",
             "changes are missing up to entry {index}, and cannot be sent: {reason}"

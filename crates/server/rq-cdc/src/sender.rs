@@ -72,6 +72,8 @@ struct HttpEndpoint {
 pub struct Batch {
     body: Vec<u8>,
     entries: usize,
+    /// Whether an entry has row changes. Only such a batch may be dropped.
+    has_changes: bool,
 }
 
 impl Batch {
@@ -114,16 +116,37 @@ impl Sender {
         if changes.is_empty() {
             return;
         }
+        self.begin_entry(batch);
+        changes::write_entry(&mut batch.body, index, clock_ms, &changes, self.config.row_ids_only);
+        batch.has_changes = true;
+    }
+
+    /// Adds the notice that changes are missing up to the entry `index`. It has all keys of an ordinary entry, so a
+    /// consumer that was written for rqlite reads it as a commit without events.
+    pub fn add_gap(&self, batch: &mut Batch, index: u64, clock_ms: i64, reason: &str) {
+        self.begin_entry(batch);
+        let entry = serde_json::json!({
+            "index": index, "commit_timestamp": clock_ms, "events": [], "gap": reason,
+        });
+        batch.body.extend_from_slice(entry.to_string().as_bytes());
+    }
+
+    fn begin_entry(&self, batch: &mut Batch) {
         if batch.entries == 0 {
             changes::begin_envelope(&mut batch.body, &self.config.service_id, &self.node_id);
         } else {
             batch.body.push(b',');
         }
-        changes::write_entry(&mut batch.body, index, clock_ms, &changes, self.config.row_ids_only);
         batch.entries += 1;
     }
 
-    /// Sends a message, retrying until it is accepted, the attempts are used up, or `is_wanted` returns false.
+    /// Whether a message is dropped after a number of attempts.
+    pub fn may_drop(&self) -> bool {
+        self.config.max_attempts.is_some()
+    }
+
+    /// Sends a message, retrying until it is accepted, the attempts are used up, or `is_wanted` returns false. A message
+    /// that only reports a gap has unlimited attempts.
     pub async fn send(&self, mut batch: Batch, is_wanted: impl Fn() -> bool) -> SendOutcome {
         batch.body.extend_from_slice(b"]}");
         let (mut backoff, mut attempts) = (self.config.min_backoff, 0);
@@ -148,7 +171,7 @@ impl Sender {
                     self.config.destination()
                 );
             }
-            if self.config.max_attempts.is_some_and(|most| attempts >= most) {
+            if batch.has_changes && self.config.max_attempts.is_some_and(|most| attempts >= most) {
                 self.counts.dropped.fetch_add(batch.entries as u64, Ordering::Relaxed);
                 tracing::error!(
                     component = "cdc-service",

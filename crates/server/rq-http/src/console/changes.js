@@ -49,12 +49,20 @@ async function follow() {
   const { signal } = following;
   toggle.textContent = "Stop";
   let last = since.value.trim();
+  /** @type {string | undefined} */
+  let cluster;
   while (!signal.aborted) {
     try {
       const query = new URLSearchParams();
       if (last !== "") query.set("since", last);
       if (tables.value.trim() !== "") query.set("tables", tables.value.replace(/\s*,\s*/g, ",").trim());
-      const response = await call(`db/changes?${query}`, { signal, headers: { Accept: "application/x-ndjson" } });
+      /** @type {Record<string, string>} */
+      const headers = { Accept: "application/x-ndjson" };
+      if (cluster) headers["X-Rq-Cluster"] = cluster;
+      const response = await call(`db/changes?${query}`, { signal, headers });
+      // Without an index, a reconnected stream begins now.
+      if (cluster !== undefined && last === "") showLine({ gap: "changes during the reconnection are not shown" });
+      cluster = response.headers.get("X-Rq-Cluster") ?? "";
       status.textContent = "Waiting for changes …";
       for await (const line of lines(response)) {
         if (line.trim() !== "") last = showLine(parse(line)) ?? last;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use http::{HeaderMap, StatusCode, header::ACCEPT};
-use rq_api::{bodies::LINES, changes};
+use rq_api::{bodies::LINES, changes, headers};
 use rq_node::{Node, Recorded, Start, Subscription};
 use rq_security::{AccessDecision, Permission};
 use rq_sql::RowChange;
@@ -24,6 +24,9 @@ const EVENTS: &str = "text/event-stream";
 
 /// How long a client that is ahead of this node waits for it.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The reason of the gap for a client that resumes the stream of another cluster.
+const OTHER_CLUSTER: &str = "the cluster was rebuilt or recovered, and has other indexes";
 
 /// The maximum number of concurrent change streams. Each occupies one of the runtime's blocking threads.
 pub const CHANGE_STREAMS_MAX: usize = 1024;
@@ -83,6 +86,8 @@ impl Framing {
 struct ChangeStream {
     node: Node,
     subscription: Subscription,
+    /// A gap that precedes the subscription.
+    initial_gap: Option<Recorded>,
     /// The tables whose changes the client wants. Empty means all tables.
     tables: Vec<String>,
     framing: Framing,
@@ -98,10 +103,20 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     };
 
     // The stream can begin only at an entry that this node has applied.
-    let since = match since(call) {
+    let mut since = match since(call) {
         Ok(since) => since,
         Err(message) => return error::bad_request(&message),
     };
+    let cluster = node.cluster_id();
+    let mut initial_gap = None;
+    if since.is_some()
+        && let (Some(expected), Some(own)) = (call.head.headers.get(headers::CLUSTER), &cluster)
+        && expected.as_bytes() != own.as_bytes()
+    {
+        let index = node.applied_index();
+        initial_gap = Some(Recorded::Gap { index, reason: OTHER_CLUSTER.to_owned() });
+        since = Some(index);
+    }
     if let Some(since) = since
         && node.wait_applied(since, CATCH_UP_TIMEOUT).await.is_err()
     {
@@ -120,6 +135,7 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     let changes = ChangeStream {
         node: node.clone(),
         subscription: node.stream_changes(since.map_or(Start::Now, Start::After)),
+        initial_gap,
         tables: call.params.tables.clone(),
         framing,
         pause_max: call.service.limits().stream_pause_max,
@@ -136,11 +152,15 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
         let _permit = permit;
         changes.write(outlet, is_allowed).map(|()| HeaderMap::new())
     });
-    Reply {
+    let mut reply = Reply {
         content_type: Some(framing.content_type()),
         streamed: Some(StreamedBody::new(stream)),
         ..Reply::empty(StatusCode::OK).served(ServedBy::ThisNode)
+    };
+    if let Some(cluster) = cluster.and_then(|cluster| cluster.parse().ok()) {
+        reply.overrides.get_or_insert_default().insert(headers::CLUSTER, cluster);
     }
+    reply
 }
 
 /// The entry after which the stream begins. A browser that reconnects sends the ID of the last event it saw.
@@ -155,9 +175,9 @@ impl ChangeStream {
     /// Writes until the client hangs up or loses its permission, or the node stops or is cut off
     /// from its cluster.
     fn write(mut self, outlet: &mut StreamWriter, is_allowed: impl Fn() -> bool) -> io::Result<()> {
-        // The first round has no entry, so it sends a keep-alive. From that, the client learns at
-        // once that the stream has begun.
-        let mut recorded = None;
+        // The first round sends a gap or a keep-alive. From that, the client learns at once that
+        // the stream has begun.
+        let mut recorded = self.initial_gap.take();
         let mut last_sent = Instant::now();
         let mut was_ready = true;
         while is_allowed() {

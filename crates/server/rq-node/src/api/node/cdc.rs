@@ -40,6 +40,11 @@ impl Node {
         self.inner.state.changes.first_recorded_index().unwrap_or(applied)
     }
 
+    /// Applies the limit on the size of the records to undelivered changes too.
+    pub fn limit_undelivered_changes(&self) {
+        self.inner.state.changes.limit_undelivered();
+    }
+
     /// Records that the changes up to an entry were delivered.
     pub fn record_changes_delivered(&self, index: u64) {
         self.inner.state.changes.record_delivered(index);

@@ -60,6 +60,8 @@ pub(crate) struct Changes {
     gauge: Arc<DiskGauge>,
     /// Whether entries are to be recorded; checked before each entry.
     wanted: AtomicBool,
+    /// Whether undelivered records are removed like all others, despite [`Recording::keeps_undelivered`].
+    limits_undelivered: AtomicBool,
     /// Whether the node is about to stop.
     is_stopping: AtomicBool,
     state: Mutex<RecorderState>,
@@ -132,7 +134,32 @@ impl Changes {
     ) -> Self {
         let wanted = AtomicBool::new(recording.always);
         let (is_stopping, state, news) = (AtomicBool::new(false), Mutex::default(), Condvar::new());
-        Self { files, directory, recording, gauge, wanted, is_stopping, state, news }
+        let limits_undelivered = AtomicBool::new(false);
+        Self {
+            files,
+            directory,
+            recording,
+            gauge,
+            wanted,
+            limits_undelivered,
+            is_stopping,
+            state,
+            news,
+        }
+    }
+
+    /// See [`crate::Node::limit_undelivered_changes`].
+    pub(crate) fn limit_undelivered(&self) {
+        self.limits_undelivered.store(true, Ordering::Relaxed);
+    }
+
+    fn keeps_undelivered(&self) -> bool {
+        self.recording.keeps_undelivered && !self.limits_undelivered.load(Ordering::Relaxed)
+    }
+
+    /// Whether a replacement of the database must leave a gap. A delivery may not have subscribed yet.
+    fn has_consumers(&self, state: &RecorderState) -> bool {
+        state.followers > 0 || self.recording.keeps_undelivered
     }
 
     /// Continues what an earlier process recorded. `applied` is the last entry in the database.
@@ -169,7 +196,7 @@ impl Changes {
     /// the gap. Followers see it only after [`replaced`](Self::replaced).
     pub(crate) fn begin_replacement(&self, index: u64) {
         let state = &mut *lock(&self.state);
-        if state.recorded.is_some() || state.followers > 0 {
+        if state.recorded.is_some() || self.has_consumers(state) {
             self.write_replacement(state, index);
         }
     }
@@ -177,7 +204,7 @@ impl Changes {
     /// Records that the database was replaced by one with all entries up to `index`.
     pub(crate) fn replaced(&self, index: u64) {
         let state = &mut *lock(&self.state);
-        if state.recorded.take().is_some() || state.followers > 0 {
+        if state.recorded.take().is_some() || self.has_consumers(state) {
             self.write_replacement(state, index);
             self.publish(state, index);
         }
@@ -243,7 +270,7 @@ impl Changes {
 
     fn count_undelivered(&self, state: &mut RecorderState) -> u64 {
         match &mut state.store {
-            Some(store) if self.recording.keeps_undelivered => {
+            Some(store) if self.keeps_undelivered() => {
                 store.undelivered_bytes(state.delivered.unwrap_or(0))
             }
             _ => 0,
@@ -260,7 +287,7 @@ impl Changes {
 
     fn remove_unneeded(&self, state: &mut RecorderState, disk: Disk) -> io::Result<()> {
         let last_unneeded =
-            if self.recording.keeps_undelivered { state.delivered.unwrap_or(0) } else { u64::MAX };
+            if self.keeps_undelivered() { state.delivered.unwrap_or(0) } else { u64::MAX };
         let Some(store) = state.store.as_mut() else { return Ok(()) };
         let allowance = disk.record_allowance(store.bytes());
         // Only whole files can be removed.
