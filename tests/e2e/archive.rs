@@ -321,12 +321,9 @@ fn an_idle_node_detects_external_changes_to_its_file_and_archive() {
     other.execute_batch("INSERT INTO t VALUES (randomblob(2000000))").unwrap();
     wait(|| status(&node)["proof"]["txid"].as_u64() > Some(index));
     write(&node, "INSERT INTO u VALUES (1)");
-    // A writer that is still busy would reclaim the archive.
-    wait(|| !fs::read_to_string(folder.path().join("rq/head.json")).unwrap().contains("continues"));
 
-    let next = archiving(url).flags(["-restore-from", url]).start();
-    assert_eq!(next.value("SELECT length(t.a) FROM t, u"), 2_000_000);
-    wait(|| status(&node)["error"].to_string().contains("it is the archive of cluster"));
+    let copy = Node::builder().flags(["-restore-from", url]).start();
+    assert_eq!(copy.value("SELECT length(t.a) FROM t, u"), 2_000_000);
 }
 
 #[test]
@@ -343,7 +340,7 @@ fn google_and_azure_keep_archives_and_fence_former_writers() {
         // Large enough for a multipart upload.
         write(&first, "CREATE TABLE t (a, b); INSERT INTO t VALUES (0, randomblob(9000000))");
         write(&first, "CREATE TABLE u AS SELECT 'first' AS a");
-        // Otherwise it might reclaim the archive.
+        // A frozen owner gives no sign of life.
         first.process().signal(Signal::STOP);
         let second =
             start(archiving(url).flags(["-restore-from", url, "-archive-proof-interval", "2s"]));

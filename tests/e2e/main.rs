@@ -71,6 +71,9 @@ mod auto_backup;
 /// The continuous archive.
 mod archive;
 
+/// How an archive passes to a rebuilt cluster, and when it must not.
+mod archive_owner;
+
 /// `archive.sqlite` of `-follow-archive`, read by another program.
 mod followed_file;
 

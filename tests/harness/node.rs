@@ -18,6 +18,9 @@ use crate::{
     peak_resident_bytes, resident_bytes,
 };
 
+/// The variable with which the owner of an archive counts as dead after seconds, instead of more than a minute.
+pub const SHORT_HEARTBEAT: (&str, &str) = ("RQ_ARCHIVE_HEARTBEAT", "1s");
+
 /// The line that a single node logs when it accepts writes.
 const READY_LINE: &str = "node HTTP API available at";
 
@@ -422,6 +425,7 @@ fn launch(builder: &NodeBuilder, http: &str, raft: &str, directory: &Path) -> Pr
     {
         command.env_remove(name);
     }
+    command.envs([SHORT_HEARTBEAT]);
     command.envs(builder.variables.iter().map(|(name, value)| (name, value)));
     Process::start_command(command)
 }

@@ -26,6 +26,7 @@ mod metrics;
 mod open_files;
 mod options;
 mod probe;
+mod rebuild;
 mod rebuilt;
 mod restore;
 mod runtime_watchdog;
@@ -232,9 +233,9 @@ impl RunningNode {
         backup: Option<RestoreConfig>,
         slot: &NodeSlot,
     ) -> Result<Option<restore::RestoreTask>, String> {
-        let Self { config, node, .. } = self;
+        let Self { config, node, archive, .. } = self;
         follow::start(config, node, slot).await?;
-        restore::prepare(backup, config, node, slot).await
+        restore::prepare(backup, archive.clone(), config, node, slot).await
     }
 
     /// Shuts down Raft when the node is removed from its cluster, if so configured.

@@ -29,7 +29,11 @@ RQ_ALLOW_ANONYMOUS=true
 RQ_HTTP_ALLOW_HOST=NAMES
     more names for -http-allow-host
 RQ_DETERMINISTIC_FUNCTIONS=NAMES
-    more names for -deterministic-functions",
+    more names for -deterministic-functions
+RQ_ARCHIVE_GIVE_UP=POINT
+    confirm that -archive-at gives up an earlier rebuild, whose newest restore point this is
+RQ_ARCHIVE_HEARTBEAT=DURATION
+    how often the owner of an archive shows that it is alive, from 1s to 1h; the default is 20s",
     ),
     (
         "FILES",

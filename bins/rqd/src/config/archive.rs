@@ -1,13 +1,16 @@
 //! Checks the flags of the archive, and the keys that it shares with automatic backups.
 
-use std::path::Path;
+use std::{ops::RangeInclusive, path::Path, time::Duration};
 
-use rq_archive::{Archive, At, Settings, Tiers};
+use rq_archive::{Archive, At, HEARTBEAT_INTERVAL, Settings, Tiers};
 use rq_blob::encryption::{Identities, Recipients};
-use rq_text::duration::ambiguous_minutes;
+use rq_text::duration::{GoDuration, ambiguous_minutes};
 
 use super::{ConfigError, duration_or_never};
-use crate::cli::Cli;
+use crate::cli::{Cli, variables::ARCHIVE_HEARTBEAT};
+
+/// The valid intervals between heartbeats.
+const HEARTBEAT_RANGE: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(1);
 
 /// The node's archive settings.
 #[derive(Clone, Debug)]
@@ -22,10 +25,26 @@ pub struct ArchiveConfig {
     pub follow: Option<Archive>,
     /// The point that is restored or served.
     pub at: Option<At>,
+    /// That point as the operator wrote it.
+    pub at_text: String,
+    /// The newest restore point that the operator agrees to give up for it, or an empty text.
+    pub given_up: String,
     /// The keys to which the archive and automatic backups are encrypted.
     pub recipients: Recipients,
     /// The keys with which they are decrypted.
     pub identities: Identities,
+}
+
+fn heartbeat_interval(text: &str) -> Result<Duration, ConfigError> {
+    if text.is_empty() {
+        return Ok(HEARTBEAT_INTERVAL);
+    }
+    let interval = text.parse::<GoDuration>().ok().and_then(|parsed| parsed.positive());
+    interval.filter(|interval| HEARTBEAT_RANGE.contains(interval)).ok_or_else(|| {
+        ConfigError::fatal(format!(
+            "the environment variable {ARCHIVE_HEARTBEAT} must be a duration from 1s to 1h, such as 20s"
+        ))
+    })
 }
 
 impl ArchiveConfig {
@@ -74,6 +93,7 @@ impl ArchiveConfig {
                     "archive-proof-interval",
                     own.archive_proof_interval,
                 )?,
+                heartbeat_interval: heartbeat_interval(&cli.variables.archive_heartbeat)?,
                 spool_bytes: if own.limit_archive_bytes == 0 {
                     u64::MAX
                 } else {
@@ -84,10 +104,18 @@ impl ArchiveConfig {
             restore: open("restore-from", &own.restore_from)?,
             follow: open("follow-archive", &own.follow_archive)?,
             at: at.map_err(|why| wrong("archive-at", &own.archive_at, &why))?,
+            at_text: own.archive_at.trim().to_owned(),
+            given_up: cli.variables.archive_give_up.trim().to_owned(),
             recipients,
             identities,
         };
         this.check_conflicts(cli).map(|()| this)
+    }
+
+    /// Whether a new cluster writes the archive from which it is restored.
+    pub(crate) fn continues_source(&self) -> bool {
+        let both = self.write.as_ref().zip(self.restore.as_ref());
+        both.is_some_and(|(written, source)| written.to_string() == source.to_string())
     }
 
     /// Refuses flags that contradict each other.

@@ -1,6 +1,6 @@
 //! Archives this node's database while it is the leader (`-archive`).
 
-use std::{sync::Arc, time::Duration};
+use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 
 use rq_archive::{
     Database, DatabaseWriter, Error, Leadership, OwnerPosition, Service, Status, TakeSnapshot,
@@ -24,6 +24,10 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The file in the data directory that tells `rqctl recover` where the archive is.
 const URL_FILE: &str = "raft/archive.url";
 
+/// The file in the data directory that says why writes are refused. With it, a refusal survives a restart during an
+/// outage of the store.
+const REFUSAL_FILE: &str = "raft/archive.refusal";
+
 /// How long a new node waits for the store to name the archive's owner, before it accepts writes anyway.
 const OWNER_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -38,13 +42,19 @@ const COMPARISON_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc<Service>> {
     let archive = config.archive.write.clone()?;
     let path = config.data_directory.join(URL_FILE);
+    let refusal_file = config.data_directory.join(REFUSAL_FILE);
+    if fs::read_to_string(&path).is_ok_and(|former| former == archive.to_string()) {
+        node.refuse_writes(fs::read_to_string(&refusal_file).ok().as_deref());
+    } else {
+        drop(fs::remove_file(&refusal_file));
+    }
     if let Err(error) =
         AtomicFile::with_content(&path, archive.to_string().as_bytes()).and_then(AtomicFile::commit)
     {
         tracing::debug!(component = "archive", "cannot write {}: {error}", path.display());
     }
     node.keep_page_checksums();
-    let source = ArchiveSource { node: node.clone(), runtime: Handle::current() };
+    let source = ArchiveSource { node: node.clone(), runtime: Handle::current(), refusal_file };
     let service =
         Arc::new(Service::start(archive, Arc::new(source), config.archive.settings.clone()));
     let (shown, decided) = (Arc::clone(&service), node.clone());
@@ -77,6 +87,8 @@ fn compare(status: Status, start: Instant) -> ArchiveComparison {
     match (status.foreign, status.went_back) {
         (Some(end), _) => ArchiveComparison::Foreign(predecessor(end), missing),
         (None, Some(time)) => ArchiveComparison::Ahead(time.as_millisecond(), missing),
+        // The cluster was restored from the archive.
+        _ if status.has_claim => ArchiveComparison::NotAhead,
         _ if !status.writing && start.elapsed() < COMPARISON_TIMEOUT => ArchiveComparison::Pending,
         _ => ArchiveComparison::NotAhead,
     }
@@ -151,6 +163,7 @@ pub(super) async fn stop(service: &Arc<Service>, node: &Node, deadline: Instant)
 struct ArchiveSource {
     node: Node,
     runtime: Handle,
+    refusal_file: PathBuf,
 }
 
 impl Database for ArchiveSource {
@@ -206,6 +219,23 @@ impl Database for ArchiveSource {
 
     fn record_archived(&self, index: u64) {
         self.node.record_archived(index);
+    }
+
+    fn refuse_writes(&self, reason: Option<&str>) {
+        if !self.node.refuse_writes(reason) {
+            return;
+        }
+        let path = &self.refusal_file;
+        if let Some(reason) = reason {
+            tracing::warn!(component = "archive", "{reason}");
+            let stored = AtomicFile::with_content(path, reason.as_bytes());
+            if let Err(error) = stored.and_then(AtomicFile::commit) {
+                tracing::debug!(component = "archive", "cannot write {}: {error}", path.display());
+            }
+        } else {
+            tracing::info!(component = "archive", "writes are accepted again");
+            drop(fs::remove_file(path));
+        }
     }
 
     fn has_application(&self) -> bool {

@@ -6,7 +6,7 @@ use rq_discovery::DiscoverySource;
 use rq_otlp::{Collector, NodeIdentity};
 use rq_security::{ClusterSecret, ServerTls};
 
-use super::{backups, changes, cluster, discovery, extensions, restore};
+use super::{backups, changes, cluster, discovery, extensions, rebuild, restore};
 use crate::config::{Config, Forming, HostPort};
 
 /// Returns all errors that would prevent the start of a new node, and logs the warnings.
@@ -16,6 +16,8 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
         Ok(runtime) => runtime,
         Err(error) => return vec![format!("cannot start threads: {error}")],
     };
+    // The calls of an archive must not run inside a runtime.
+    let rebuild = rebuild::check(config);
     let _entered = runtime.enter();
     for warning in &config.warnings {
         tracing::warn!("{warning}");
@@ -29,6 +31,7 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
         secret(config),
         backups_and_retention(config),
         archive_directory(config),
+        rebuild,
         restore::read(config).map(drop),
         // This follows all settings that open a store.
         rq_blob::check_ssh_files(),

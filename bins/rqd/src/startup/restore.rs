@@ -7,17 +7,28 @@
 //! found that there is none. Until then no node serves the empty database, whatever the outcome of
 //! its own download.
 
-use std::{env, error::Error, fs, pin::pin, sync::OnceLock, time::Duration};
+use std::{
+    env,
+    error::Error,
+    fs,
+    path::Path,
+    pin::pin,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use futures_util::future::BoxFuture;
-use rq_archive::{Archive, Catalog, OwnerPosition, Pace};
+use rq_archive::{Archive, Catalog, OwnerPosition, Pace, Rebuild, Service};
 use rq_backup::{RestoreConfig, RestoreSource};
 use rq_http::NodeSlot;
 use rq_node::{Node, Predecessor, RecoveryBase, ReplacementError, ScratchFile};
 use serde_json::json;
 
-use super::ErrorChain;
-use crate::config::{Config, Forming};
+use super::{
+    ErrorChain,
+    rebuild::{self, Continuation},
+};
+use crate::config::{ArchiveConfig, Config, Forming};
 
 /// How often an empty node checks whether its cluster needs the restore.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -40,8 +51,18 @@ struct Restore {
     is_chosen: bool,
     /// Whether the node continues with an empty database if the restore fails.
     continue_on_failure: bool,
-    /// The source archive and the txid of the restored point, if this cluster will continue writing to it.
-    continues: Option<(Box<Catalog>, u64)>,
+    /// Set if this cluster will continue writing to the source archive.
+    continues: Option<Continuation>,
+}
+
+/// The outcome of reading an archive.
+enum Fetched {
+    /// The point was restored into a file.
+    Point(Box<Catalog>, Rebuild),
+    /// The archive has no point that is safe to restore automatically, for this reason.
+    Unsafe(String),
+    /// `-archive-at` needs a confirmation, for this reason.
+    Unconfirmed(String),
 }
 
 /// Reads the configuration, if there is one.
@@ -132,6 +153,7 @@ fn end_restore(node: &Node) {
 /// A new single node cannot fetch its backup. It has then not formed a cluster.
 pub(super) async fn prepare(
     backup: Option<RestoreConfig>,
+    service: Option<Arc<Service>>,
     config: &Config,
     node: &Node,
     slot: &NodeSlot,
@@ -142,7 +164,7 @@ pub(super) async fn prepare(
     let (config, slot, downloader) = (config.clone(), slot.clone(), node.clone());
     let download = async move {
         if let Some(archive) = &config.archive.restore {
-            return from_archive(archive, &config, &downloader).await;
+            return from_archive(archive, service, &config, &downloader).await;
         }
         remove_interrupted(&downloader);
         fetch(backup, &downloader, &slot).await
@@ -227,6 +249,7 @@ fn remove_interrupted(node: &Node) {
 /// The point cannot be restored.
 async fn from_archive(
     archive: &Archive,
+    service: Option<Arc<Service>>,
     config: &Config,
     node: &Node,
 ) -> Result<Option<Restore>, String> {
@@ -240,59 +263,83 @@ async fn from_archive(
     if !node.is_untouched().map_err(|error| error.to_string())? {
         return skip("this node has data");
     }
-    let is_own =
-        config.archive.write.as_ref().is_some_and(|own| own.to_string() == archive.to_string());
+    let is_own = config.archive.continues_source();
     let failed = |error| format!("failed to restore into {}: {error}", directory.display());
     fs::create_dir_all(&directory).map_err(failed)?;
-    let (source, at, path) = (archive.clone(), config.archive.at, directory.join("database"));
-    let restoring = tokio::task::spawn_blocking(move || {
-        let mut catalog = source.catalog()?;
-        if catalog.highest() == 0
-            && let Some(data) = source.find_unknown_data()?
-        {
-            return Ok(Err(format!("nothing is archived there, but {data}")));
+    let at = config.archive.at;
+    let path = directory.join("database");
+    let fetching = {
+        let (source, settings, path) = (archive.clone(), config.archive.clone(), path.clone());
+        tokio::task::spawn_blocking(move || fetch_point(&source, &settings, &path))
+    };
+    match fetching.await.map_err(|error| error.to_string())? {
+        Ok(Fetched::Unsafe(objection)) => {
+            Ok(Some(Restore::refused(node, format!("{archive}: {objection}"))))
         }
-        let plan = catalog.plan(at.unwrap_or_default())?;
-        if at.is_none()
-            && let Some(objection) = catalog.restore_objection(&plan)?
-        {
-            return Ok(Err(format!("{objection}. Choose one with -archive-at")));
+        Ok(Fetched::Unconfirmed(reason)) => {
+            Err(format!("refusing to restore from {archive}: {reason}"))
         }
-        if let Some(warning) = plan.warning() {
-            tracing::warn!(component = "archive", "{warning}");
-        }
-        let (point, bytes) = (plan.point, plan.bytes());
-        tracing::info!(
-            component = "archive",
-            "restoring {point} from {source}: {} to download",
-            rq_http::friendly_bytes(bytes)
-        );
-        catalog.restore(point.txid, &path, Pace::Fast, &mut drop)?;
-        Ok(Ok((catalog, point.txid, path)))
-    });
-    match restoring.await.map_err(|error| error.to_string())? {
-        Ok(Err(objection)) => Ok(Some(Restore::refused(node, format!("{archive}: {objection}")))),
-        Ok(Ok((catalog, txid, path))) => {
+        Ok(Fetched::Point(catalog, rebuild)) => {
             let file = node.scratch_file();
             fs::rename(path, file.path()).map_err(failed)?;
             remove_interrupted(node);
             if let Some(OwnerPosition { cluster, index, .. }) =
-                catalog.head.as_ref().and_then(|head| head.covered_position(txid))
+                catalog.head.as_ref().and_then(|head| head.covered_position(rebuild.restored_from))
             {
                 SOURCE.get_or_init(|| RestoreSource::Archive { cluster, index });
             }
+            let service = if is_own { service } else { None };
             Ok(Some(Restore {
                 objection: None,
                 file,
                 continue_on_failure: false,
                 is_chosen: at.is_some(),
-                continues: is_own.then(|| (Box::new(catalog), txid)),
+                continues: service.map(|service| Continuation { service, catalog, rebuild }),
             }))
         }
         // An empty archive is allowed, so that the same flags work for the very first start.
         Err(rq_archive::Error::Empty) if is_own && at.is_none() => skip("nothing is archived yet"),
         Err(error) => Err(format!("failed to restore from {archive}: {error}")),
     }
+}
+
+/// Chooses the restore point, and restores it to `path`. Blocks.
+fn fetch_point(
+    source: &Archive,
+    config: &ArchiveConfig,
+    path: &Path,
+) -> Result<Fetched, rq_archive::Error> {
+    // Read this before the listing, so that any write that the restore misses counts as a sign of life.
+    let activity = if config.continues_source() { source.owner_activity()? } else { None };
+    let mut catalog = source.catalog()?;
+    if catalog.highest() == 0
+        && let Some(data) = source.find_unknown_data()?
+    {
+        return Ok(Fetched::Unsafe(format!("nothing is archived there, but {data}")));
+    }
+
+    let plan = catalog.plan(config.at.unwrap_or_default())?;
+    let point = plan.point;
+    if config.at.is_none()
+        && let Some(objection) = catalog.restore_objection(&plan)?
+    {
+        return Ok(Fetched::Unsafe(format!("{objection}. Choose one with -archive-at")));
+    }
+    if let Some(reason) = rebuild::forgotten_target(config, &mut catalog, point.txid)? {
+        return Ok(Fetched::Unconfirmed(reason));
+    }
+
+    if let Some(warning) = plan.warning() {
+        tracing::warn!(component = "archive", "{warning}");
+    }
+    tracing::info!(
+        component = "archive",
+        "restoring {point} from {source}: {} to download",
+        rq_http::friendly_bytes(plan.bytes())
+    );
+    catalog.restore(point.txid, path, Pace::Fast, &mut drop)?;
+    let target = config.at.is_some().then(|| config.at_text.clone());
+    Ok(Fetched::Point(Box::new(catalog), Rebuild { restored_from: point.txid, target, activity }))
 }
 
 /// Downloads the backup, unless this node's database already has data.
@@ -328,15 +375,7 @@ async fn fetch(
                 SOURCE.get_or_init(|| source);
             }
             let file = if downloaded.is_sql_dump { run_dump(file, node).await? } else { file };
-            let objection = rq_backup::restore_objection(&config, file.path()).await;
-            // Credentials that may read one object, but not list, are enough for a restore.
-            let objection = objection.unwrap_or_else(|error| {
-                tracing::warn!(
-                    "auto-restore: cannot compare the backup with earlier ones: {}",
-                    ErrorChain(&error)
-                );
-                None
-            });
+            let objection = find_objection(&config, file.path()).await?;
             Ok(Some(Restore {
                 objection,
                 file,
@@ -362,6 +401,33 @@ async fn fetch(
             Ok(None)
         }
         Err(error) => Err(format!("failed to download auto-restore file: {}", ErrorChain(&error))),
+    }
+}
+
+/// Explains why the downloaded backup must not be restored automatically, if that is so.
+///
+/// # Errors
+/// The other backups cannot be listed at the moment, so the download may hide one with more data.
+async fn find_objection(config: &RestoreConfig, database: &Path) -> Result<Option<String>, String> {
+    let error = match rq_backup::restore_objection(config, database).await {
+        Ok(objection) => return Ok(objection),
+        Err(error) => error,
+    };
+    let message = format!(
+        "auto-restore: cannot compare the backup with earlier ones: {}",
+        ErrorChain(&error)
+    );
+    match error {
+        // Credentials that may read one object, but not list, are enough for a restore.
+        rq_backup::Error::Store(cause)
+            if cause.is_unauthorized()
+                || cause.is_missing()
+                || matches!(cause, rq_blob::Error::File { .. }) =>
+        {
+            tracing::warn!("{message}");
+            Ok(None)
+        }
+        _ => Err(format!("{message}; check the store, and start the node again")),
     }
 }
 
@@ -405,6 +471,12 @@ impl Restore {
         for missing in rq_node::missing_in_schema(self.file.path()).unwrap_or_default() {
             tracing::warn!("auto-restore: {missing}");
         }
+        if let Some(continuation) = &self.continues {
+            if !must_restore(&node).await {
+                return Ok(());
+            }
+            continuation.claim().await?;
+        }
         match node.begin_with(self.file).await {
             Ok(true) => {
                 end_restore(&node);
@@ -412,15 +484,8 @@ impl Restore {
                 if self.is_chosen {
                     node.record_restore().await;
                 }
-                if let Some((catalog, txid)) = self.continues {
-                    if let Some(end) = catalog.head.as_ref().and_then(|head| head.position(txid)) {
-                        node.record_predecessor(super::archive::predecessor(end));
-                    }
-                    if catalog.head.as_ref().is_some_and(|head| head.has_application) {
-                        node.inherit_mounted_application();
-                    }
-                    // This fails if the former cluster still writes. The archive then reports its owner and what to do.
-                    drop(tokio::task::spawn_blocking(move || catalog.release(Some(txid))).await);
+                if let Some(continuation) = &self.continues {
+                    continuation.record_inheritance(&node);
                 }
             }
             Ok(false) => skip_restore(&node),

@@ -62,6 +62,9 @@ pub enum Error {
         "it is the archive of {0}. Use a different location, or continue it with rqctl archive release once this database has its data; for a cluster, rqctl status compares the two"
     )]
     Foreign(String),
+    /// A rebuilt cluster may not take the archive over yet.
+    #[error("{0}")]
+    ClaimPending(String),
     /// A plain file is much smaller than the newest point.
     #[error(
         "the file is less than a quarter of its last archived size. If it was lost and recreated, restore it first with rqctl restore run --to. If the new size is intended, run rqctl archive release"

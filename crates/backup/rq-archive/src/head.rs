@@ -25,6 +25,13 @@ pub struct Head {
     pub owner: String,
     /// Whether another cluster or file may take the archive over.
     pub released: bool,
+    /// The interval between the owner's heartbeats. A plain file sends none, nor does a release before 0.12.0, which drops
+    /// this field when it claims the archive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) heartbeat_ms: Option<u64>,
+    /// The rebuilt cluster that has fenced the owner, until it has become the owner itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) successor: Option<String>,
     /// The Raft term of the writer; `None` for a plain file.
     pub(crate) term: Option<u64>,
     /// When the writing process started, and when it took the archive over. Together they identify a writer.
@@ -123,6 +130,8 @@ impl Head {
             layout,
             owner: "another program".to_owned(),
             released: true,
+            heartbeat_ms: None,
+            successor: None,
             term: None,
             process: Timestamp::UNIX_EPOCH,
             claimed: Timestamp::UNIX_EPOCH,

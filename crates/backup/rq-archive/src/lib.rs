@@ -32,6 +32,8 @@
 //!   of a chain.
 //! - The writer replaces the [`Head`] by compare-and-swap, after at most ten files. It reports a write as archived only
 //!   if it still owned the head after uploading it, so the next writer's listing includes that write.
+//! - An archive passes to a rebuilt cluster without a release only if its owner has not run since the restore began
+//!   (`succession`, `service::ownership`).
 //! - A file of a higher level is uploaded only after the head has reached the file's last txid.
 //! - The point at which a file begins is kept as long as the file. So a file that no chain reaches indicates a [`Loss`].
 //!
@@ -53,6 +55,7 @@ mod prune;
 mod restore;
 mod search;
 mod service;
+mod succession;
 mod timeline;
 mod tree;
 mod verify;
@@ -79,6 +82,7 @@ pub use service::{
         FileOrigin, FileProgress, FileStatus, Selection, Supersession, WatchOptions, Watcher,
     },
 };
+pub use succession::{HEARTBEAT_INTERVAL, OwnerActivity, Rebuild};
 pub use timeline::Timeline;
 pub use verify::Depth;
 pub use when::{At, Tiers};

@@ -1,4 +1,4 @@
-//! Checks whether the newest restore point is safe to restore without asking.
+//! Checks whether a restore point is safe to restore without asking.
 
 use crate::{At, Catalog, Error, Plan};
 
@@ -30,5 +30,28 @@ impl Catalog {
             }
         }
         Ok(None)
+    }
+
+    /// Explains why `target`, which selects the point `txid`, may be left over from an earlier rebuild, so that a cluster
+    /// must not continue the archive from that point without a confirmation. Returns `None` if it is safe.
+    ///
+    /// # Errors
+    /// The archive cannot be read.
+    pub fn rebuild_objection(&mut self, target: &str, txid: u64) -> Result<Option<String>, Error> {
+        if txid == self.highest() {
+            return Ok(None);
+        }
+
+        // A relative time or a Raft index selects another point each time, so compare the text.
+        if self.archive.past_targets()?.iter().any(|past| past == target) {
+            return Ok(Some("an earlier rebuild has already used this target".to_owned()));
+        }
+
+        // Nothing is lost with an empty database that took over the archive.
+        let gives_up_rebuild = self.timelines()?.iter().any(|timeline| {
+            timeline.first.txid > txid
+                && !(1..=EMPTY_DATABASE_BYTES).contains(&timeline.last.database_bytes)
+        });
+        Ok(gives_up_rebuild.then(|| "this target precedes an earlier rebuild".to_owned()))
     }
 }

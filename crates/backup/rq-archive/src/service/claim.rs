@@ -15,9 +15,13 @@ use rq_blob::{Version, encryption::is_encrypted};
 use rq_sqlite::Sums;
 use rq_sync::lock;
 
-use super::{Leadership, ServiceState, upload::FILES_AT_ONCE};
+use super::{
+    Leadership, ServiceState,
+    ownership::{self, Standing},
+    upload::FILES_AT_ONCE,
+};
 use crate::{
-    Archive, At, Catalog, Error, File, Head,
+    Archive, At, Catalog, Error, File, Head, Hold, Rebuild,
     archive::SNAPSHOTS,
     download::{Download, in_parallel},
     head::{FORMAT_ENCRYPTED, HEAD},
@@ -86,40 +90,78 @@ pub(super) fn claim(
     };
     let (owner, was_released) = (shared.database.owner(), head.released);
     let is_own = head.owner == owner;
-    shared.record_owner(&head)?;
-    let is_outdated = match leadership.term {
-        Some(_) => leadership.term < head.term,
-        None => attempt == ClaimAttempt::Repeated && head.process != shared.started,
-    };
-    match (head.released, is_own) {
-        (false, false) => return Err(Error::Foreign(head.owner)),
-        (false, true) if is_outdated => return Err(Error::Fenced),
-        _ if head.format == FORMAT_ENCRYPTED && archive.recipients.is_empty() => {
-            return Err(Error::Unencrypted);
-        }
-        _ => {}
+    let rebuild = check_permission(shared, &head, leadership, attempt)?;
+    if let Some(target) = rebuild.as_ref().and_then(|rebuild| rebuild.target.as_deref()) {
+        archive.record_target(target)?;
     }
     if head.has_application && !is_own {
         shared.database.inherit_application();
     }
     // This fences the previous writer: it can only finish uploads that it has already started.
     (head.process, head.claimed) = (shared.started, Timestamp::now());
+    head.successor = rebuild.is_some().then(|| owner.clone());
     let version = archive.swap(HEAD, version.as_ref(), &head)?;
     let (catalog, tip) = survey(shared, &head, is_own)?;
     head.former_author = if was_released { shared.author() } else { head.author_of(tip.txid) };
     head.author = shared.author();
-    begin_timeline(shared, &mut head, leadership, catalog.highest(), is_own);
+    if let Some(rebuild) = &rebuild {
+        head.restored_from = Some(rebuild.restored_from);
+    }
+    begin_timeline(shared, &mut head, leadership, catalog.highest(), is_own)?;
     if !archive.recipients.is_empty() {
         head.format = FORMAT_ENCRYPTED;
     }
     (head.owner, head.term) = (owner, leadership.term);
+    head.successor = None;
+    head.heartbeat_ms =
+        leadership.term.and(u64::try_from(shared.settings.heartbeat_interval.as_millis()).ok());
     if head.txid != tip.txid {
         head.unchanged_until = None;
     }
     (head.released, head.txid, head.recent, head.continues) = (false, tip.txid, Vec::new(), false);
     let version = archive.swap(HEAD, Some(&version), &head)?;
+    if let Some(cluster) = rebuild.and(ownership::cluster_id(shared)) {
+        // The claim of an owner is never read.
+        drop(archive.remove_claim(&cluster));
+    }
     let snapshot = catalog.snapshot().map(|file| (file.max, file.stored)).unwrap_or_default();
     Ok(Claim { head, version, tip, snapshot, was_released })
+}
+
+/// Checks that this process may take the archive over. Returns its cluster's claim, if that is why.
+fn check_permission(
+    shared: &ServiceState,
+    head: &Head,
+    leadership: &Leadership,
+    attempt: ClaimAttempt,
+) -> Result<Option<Rebuild>, Error> {
+    let standing = ownership::assess(shared, &shared.archive, head)?;
+    if matches!(standing, Standing::Unclaimed) {
+        shared.record_owner(head)?;
+    } else {
+        lock(&shared.status).foreign = None;
+    }
+
+    let is_outdated = match leadership.term {
+        Some(_) => leadership.term < head.term,
+        None => attempt == ClaimAttempt::Repeated && head.process != shared.started,
+    };
+    let rebuild = match standing {
+        Standing::Granted(rebuild) => Some(rebuild),
+        Standing::Waiting(message) | Standing::Refused(message) => {
+            return Err(Error::ClaimPending(message));
+        }
+        Standing::Unclaimed if head.released => None,
+        Standing::Unclaimed if head.owner != shared.database.owner() => {
+            return Err(Error::Foreign(head.owner.clone()));
+        }
+        Standing::Unclaimed if is_outdated => return Err(Error::Fenced),
+        Standing::Unclaimed => None,
+    };
+    if head.format == FORMAT_ENCRYPTED && shared.archive.recipients.is_empty() {
+        return Err(Error::Unencrypted);
+    }
+    Ok(rebuild)
 }
 
 /// Chooses the txids for a writer, after the highest one that was used.
@@ -129,15 +171,22 @@ fn begin_timeline(
     leadership: &Leadership,
     highest: u64,
     is_own: bool,
-) {
+) -> Result<(), Error> {
     let (archive, index, restored_from) =
         (&shared.archive, shared.database.applied(), head.restored_from.take());
     let went_back = is_own && leadership.term.is_some() && head.base + index < highest;
     if went_back {
+        // The archive has the only copy of those writes. An earlier attempt may have placed the hold.
+        let name = format!("before-rollback-tx{highest}");
+        let hold = Hold { name: name.clone(), txid: Some(highest), placed: Timestamp::now() };
+        match archive.hold(&hold) {
+            Ok(()) | Err(Error::Fenced) => {}
+            Err(error) => return Err(error),
+        }
         tracing::warn!(
             component = "archive",
             "{archive} is ahead of this cluster, as happens when an older data directory is put back: the restore points up to \
-             tx{highest} hold writes that the cluster lacks. Restore them before they are pruned"
+             tx{highest} hold writes that the cluster lacks. The hold {name} keeps them until you remove it"
         );
         let mut status = lock(&shared.status);
         (status.went_back, status.newer_point) =
@@ -158,6 +207,7 @@ fn begin_timeline(
         // A plain file's points are numbered consecutively, so skip the txids that late uploads may still use.
         head.base = highest + u64::from(FILES_AT_ONCE);
     }
+    Ok(())
 }
 
 /// Finds the newest point. The catalog has at least the newest files, and the snapshots.

@@ -6,6 +6,7 @@
 //! | `upload` | on the leader | uploads these files in order, and advances the head |
 //! | `maintenance` | on the leader | finds losses, prunes |
 //! | `access` | on followers | checks the store once, so that a wrong key shows before a failover |
+//! | `ownership` | on all nodes | sends the cluster's heartbeats, or watches those of the owner while a claim is pending |
 //! | `proof` | on all nodes | runs the restore test when it is this node's turn |
 //!
 //! `watcher` runs the same steps for many plain files, as tasks on shared threads.
@@ -21,6 +22,7 @@ mod access;
 mod claim;
 mod damage;
 mod maintenance;
+mod ownership;
 pub(crate) mod plain;
 pub(crate) mod proof;
 mod record;
@@ -49,7 +51,7 @@ use rq_sqlite::{ChangedPage, PageReaderHandle, PageSet, TrackedSnapshot};
 use rq_sync::lock;
 
 use self::{signal::Signal, status::Status};
-use crate::{Archive, Error, FileCopy, Head, Tiers, provenance::Author};
+use crate::{Archive, Error, FileCopy, Head, Rebuild, Tiers, provenance::Author};
 
 /// How often the [`Database`] is polled for new entries and for a change of leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -69,6 +71,8 @@ pub struct Settings {
     pub keep: Option<Tiers>,
     /// The interval between restore tests; `None` disables them.
     pub proof_interval: Option<Duration>,
+    /// The interval at which a cluster shows that it is alive.
+    pub heartbeat_interval: Duration,
     /// The maximum size of the spool: files on local disk that await upload.
     pub spool_bytes: u64,
     /// The directory for the spool and for restore tests.
@@ -133,6 +137,8 @@ pub trait Database: Send + Sync + 'static {
     fn record_archived(&self, index: u64);
     /// Waits until any process has archived `index`. Returns false on timeout.
     fn wait_archived(&self, index: u64, timeout: Duration) -> bool;
+    /// Makes the database refuse all writes with this message, or accept them again.
+    fn refuse_writes(&self, _reason: Option<&str>) {}
     /// Whether the application of the exclusive mounts should be running.
     fn has_application(&self) -> bool {
         false
@@ -173,6 +179,12 @@ struct ServiceState {
     /// The same archive for restore tests, which are a job of their own.
     tested_archive: Archive,
     test_progress: JobProgress,
+    /// The same archive for heartbeats, which must not count as the progress of a job.
+    unobserved_archive: Archive,
+    /// What this process has seen of the owner, while its cluster has a claim.
+    owner_silence: Mutex<Option<ownership::Silence>>,
+    /// The last heartbeat was sent, or given up.
+    has_signed_off: AtomicBool,
     database: Arc<dyn Database>,
     settings: Settings,
     started: Timestamp,
@@ -205,6 +217,7 @@ impl Service {
         lock(&shared.status).access_verified = Some(false);
         shared.spawn("rq-arch-access", |shared| access::run(shared));
         shared.spawn("rq-arch-maint", |shared| maintenance::run(shared));
+        shared.spawn("rq-arch-owner", |shared| ownership::run(shared));
         shared.spawn("rq-arch-proof", |shared| proof::run(shared));
         Self { recorder: shared.spawn("rq-arch-record", record::run), shared }
     }
@@ -220,6 +233,15 @@ impl Service {
     /// The store cannot be read.
     pub fn is_foreign(&self) -> Result<bool, Error> {
         self.shared.archive.head()?.map_or(Ok(false), |(head, _)| self.shared.record_owner(&head))
+    }
+
+    /// Stores this cluster's claim to the archive. Call it before the restored database is in place, so that no crash
+    /// leaves that database without its claim, and no write precedes a refusal.
+    ///
+    /// # Errors
+    /// The store cannot be read or written.
+    pub fn claim_after_restore(&self, rebuild: &Rebuild) -> Result<(), Error> {
+        ownership::register(&self.shared, rebuild)
     }
 
     /// Whether it has stopped permanently, because another process owns the plain file's archive.
@@ -238,12 +260,17 @@ impl Service {
         is_archived
     }
 
-    /// Brings the head up to date before a shutdown, so that readers know where the chain ends.
+    /// Brings the head up to date before a shutdown, so that readers know where the chain ends. A single node also
+    /// announces that its cluster has stopped.
     pub fn close(&self, timeout: Duration) {
-        self.shared.is_closing.store(true, Ordering::Relaxed);
-        self.shared
-            .changed
-            .wait_until(timeout, || !self.shared.is_head_outdated.load(Ordering::Relaxed));
+        let shared = &self.shared;
+        shared.is_closing.store(true, Ordering::Relaxed);
+        shared.changed.notify();
+        let is_alone = shared.database.is_alone();
+        shared.changed.wait_until(timeout, || {
+            !shared.is_head_outdated.load(Ordering::Relaxed)
+                && (!is_alone || shared.has_signed_off.load(Ordering::Relaxed))
+        });
     }
 
     /// Tells the threads to exit. Does not wait for them, because an upload can safely be interrupted.
@@ -274,6 +301,9 @@ impl ServiceState {
             progress,
             tested_archive: archive.observed_by(&test_progress),
             test_progress,
+            unobserved_archive: archive.clone(),
+            owner_silence: Mutex::default(),
+            has_signed_off: AtomicBool::new(false),
             database,
             settings,
             started,

@@ -56,6 +56,9 @@ pub struct Status {
     pub restore_test_stalled_seconds: Option<u64>,
     /// The newest point, while the archive belongs to another cluster.
     pub foreign: Option<OwnerPosition>,
+    /// Whether this cluster was restored from the archive, and has not taken it over yet.
+    #[serde(skip)]
+    pub has_claim: bool,
     /// What the store lacks, according to the check at the start.
     pub store_warnings: Vec<String>,
     /// Why a snapshot that is due is not written.

@@ -30,6 +30,15 @@ impl Node {
         .then_some(term)
     }
 
+    /// Makes this node refuse all writes and loads with this message, or accept them again. Returns
+    /// whether that is a change.
+    pub fn refuse_writes(&self, reason: Option<&str>) -> bool {
+        let mut refusal = rq_sync::lock(&self.inner().serving.writes.refusal);
+        let is_change = refusal.as_deref() != reason;
+        *refusal = reason.map(str::to_owned);
+        is_change
+    }
+
     /// Whether this node's cluster has no other member.
     pub fn is_alone(&self) -> bool {
         self.inner().replication.consensus.is_alone()

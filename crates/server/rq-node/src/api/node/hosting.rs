@@ -114,8 +114,9 @@ impl Node {
     /// Checks that the cluster accepts SQL writes, as far as this node knows.
     ///
     /// # Errors
-    /// The cluster stores directories.
+    /// The cluster stores directories, or [refuses all writes](Self::refuse_writes).
     pub fn check_accepts_sql(&self) -> Result<(), Error> {
+        self.inner.serving.writes.check_refusal()?;
         self.inner.serving.writes.kind.check_accepts_sql()
     }
 }

@@ -127,6 +127,7 @@ impl LowerLayers {
             is_zone_pending: AtomicBool::new(
                 state.engine.readers.local_time().zone() != base.environment.zone,
             ),
+            refusal: Mutex::default(),
             shapes: Arc::new(Shapes::new(base.options.slow_statement)),
             base: Arc::clone(base),
             state: Arc::clone(state),

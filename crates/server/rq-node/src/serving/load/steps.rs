@@ -137,6 +137,9 @@ impl Loads {
         } else {
             self.state.health.admit_write()?;
         }
+        if matches!(step.part, Part::Begin | Part::Commit { .. }) {
+            self.writes.check_refusal()?;
+        }
         if step.part == Part::ChangeMark {
             if !self.replication.consensus.leads() {
                 return Err(self.replication.consensus.not_leader(&self.base.identity));

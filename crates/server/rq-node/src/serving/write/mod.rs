@@ -21,7 +21,7 @@ mod revoked;
 
 use std::{
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -69,6 +69,8 @@ pub(crate) struct Writes {
     pub(crate) awaits_initial_database: AtomicBool,
     /// Whether the cluster may still have to record the time zone of this machine (`control/local_time.rs`).
     pub(crate) is_zone_pending: AtomicBool,
+    /// Why the program has suspended all writes, if it has.
+    pub(crate) refusal: Mutex<Option<String>>,
 
     pub(crate) shapes: Arc<Shapes>,
 
@@ -195,7 +197,17 @@ impl Writes {
         if self.awaits_initial_database.load(Ordering::Relaxed) || self.state.health.awaits_copy() {
             return Err(Error::NotReady);
         }
-        Ok(())
+        self.check_refusal()
+    }
+
+    /// Fails while the program has suspended all writes. The load of the initial database is exempt.
+    pub(crate) fn check_refusal(&self) -> Result<(), Error> {
+        match &*rq_sync::lock(&self.refusal) {
+            Some(reason) if !self.awaits_initial_database.load(Ordering::Relaxed) => {
+                Err(Error::conflict(reason.clone()))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Adds the results of statements that ran on the writer to the statistics.

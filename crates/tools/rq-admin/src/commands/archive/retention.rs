@@ -1,5 +1,7 @@
 //! `archive prune`, `hold`, `unhold` and `release`: retention and ownership of an archive.
 
+use std::time::Duration;
+
 use rq_archive::{At, Catalog, Error, Hold, Tiers};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -12,6 +14,9 @@ use super::{
     store::{amount, with},
 };
 use crate::{Context, backup::catalog, command_line};
+
+/// How often `archive release` checks for a sign of life.
+const OWNER_POLL: Duration = Duration::from_secs(1);
 
 /// `archive prune`.
 pub(super) async fn prune(context: &Context, catalog: Catalog, keep: Tiers) -> Result<(), Failure> {
@@ -141,6 +146,7 @@ pub(super) async fn release(context: &Context, catalog: Catalog) -> Result<(), F
     if !context.agree(&change, Some(&Danger::Moderate), &[])? {
         return Ok(());
     }
+    require_stopped_owner(context, &catalog).await?;
     if !is_safe {
         context.say_despite_quiet(&format!(
             "the archived data is kept as {}",
@@ -158,4 +164,34 @@ pub(super) async fn release(context: &Context, catalog: Catalog) -> Result<(), F
         ));
     }
     context.done(&format!("{url} was released"), &url, json!({ "url": url, "released": true }))
+}
+
+/// Fails if the owner gives a sign of life. Waits for one if the last is recent.
+pub(super) async fn require_stopped_owner(
+    context: &Context,
+    catalog: &Catalog,
+) -> Result<(), Failure> {
+    let found = with(catalog, |catalog| catalog.possibly_running_owner()).await?;
+    let (Some((before, mut remaining)), Some(head)) = (found, &catalog.head) else { return Ok(()) };
+    let owner = &head.owner;
+    context.say(&format!(
+        "waiting up to {} s to see whether {owner} still runs",
+        remaining.as_secs() + 1
+    ));
+
+    while !remaining.is_zero() {
+        let pause = remaining.min(OWNER_POLL);
+        tokio::time::sleep(pause).await;
+        remaining = remaining.saturating_sub(pause);
+        let now = with(catalog, |catalog| catalog.archive.owner_activity()).await?;
+        if now.as_ref() != Some(&before) {
+            let message = format!(
+                "{owner} still runs, and archives to {}: stop all its nodes first. To run another cluster beside it, \
+                 remove or change -archive of that other cluster",
+                catalog.archive
+            );
+            return Err(Failure::new(Exit::Refused, message));
+        }
+    }
+    Ok(())
 }

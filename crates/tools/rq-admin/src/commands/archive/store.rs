@@ -141,6 +141,7 @@ fn failure(archive: &Archive, error: &Error) -> Failure {
         }
         Error::Empty | Error::NoPoint(_) => Exit::NotFound,
         Error::Foreign(_)
+        | Error::ClaimPending(_)
         | Error::Misdated(_)
         | Error::Shrunk
         | Error::OtherOwner { .. }

@@ -112,6 +112,7 @@ impl ArchiveTree {
             let release = async {
                 let catalog =
                     blocking(&self.root, move |root| root.child(&name)?.catalog()).await?;
+                super::retention::require_stopped_owner(context, &catalog).await?;
                 if catalog.highest() > 0 {
                     hold_point(&catalog, "release", catalog.highest()).await?;
                 }
