@@ -129,8 +129,8 @@ fn an_application_is_restored_only_with_a_way_back_and_despite_a_hangup() {
 
 /// Starts node 1 with the table `t`, whose backup `old.db` lacks the row that permits [`INSERT`].
 fn start_with_backup(desk: &mut Desk, has_archive: bool) -> Node {
-    let archive = if has_archive { desk.name("archive") } else { String::new() };
-    let node = Node::builder().flags(["-node-id", "1", "-archive", &archive]).start();
+    let archive = has_archive.then(|| format!("-archive={}", desk.name("archive")));
+    let node = Node::builder().flags(["-node-id", "1"]).flags(archive).start();
     desk.connect(&node);
     desk.ok("rqsh -c 'CREATE TABLE t (a)'; rqctl backup create old.db; rqsh -c 'INSERT INTO t VALUES (1)'");
     if has_archive {
@@ -163,17 +163,11 @@ fn an_undo_returns_every_acknowledged_write() {
             desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
             assert_eq!(node.value(COUNT), acknowledged, "{command}");
             // The other commands are forwarded to the leader.
-            let archive = if has_archive { desk.name("archive") } else { String::new() };
-            let flags = [
-                "-node-id",
-                "2",
-                "-raft-non-voter",
-                "-join",
-                node.raft_addr(),
-                "-archive",
-                &archive,
-            ];
-            desk.connect(replica.get_or_insert_with(|| Node::builder().flags(flags).start()));
+            let archive = has_archive.then(|| format!("-archive={}", desk.name("archive")));
+            let flags = ["-node-id", "2", "-raft-non-voter", "-join", node.raft_addr()];
+            desk.connect(
+                replica.get_or_insert_with(|| Node::builder().flags(flags).flags(archive).start()),
+            );
         }
     }
 }
