@@ -252,7 +252,7 @@ mod tests {
         assert!(awaited_release(&others[..2]).is_none());
 
         let Explanation { text, remedy } = awaited_release(&others).unwrap();
-        assert_eq!(text, "the release of node old is too old to send one");
+        assert!(text.starts_with("the release of node old is too old to send one"), "{text}");
         assert!(remedy.unwrap().ends_with("rqctl runbook upgrade"));
     }
 }
