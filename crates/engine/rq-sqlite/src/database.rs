@@ -199,7 +199,7 @@ fn reconcile(
                 metadata.set_vacuum(Some(vacuum)).map_err(noted)?;
                 table::forget_vacuum(writer).map_err(refuse)?;
             }
-            state.clone()
+            StoredState::clone(state)
         }
         StateLocation::Header(mark) => {
             let state = recorded_state(*mark, metadata, path)?;

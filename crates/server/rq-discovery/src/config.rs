@@ -138,7 +138,7 @@ impl DiscoverySource {
         match fs::read(config) {
             Ok(bytes) => {
                 let text = rq_text::decode(&bytes).map_err(ConfigError::from);
-                text.and_then(|text| from_text(text)).map_err(|error| match error {
+                text.and_then(&from_text).map_err(|error| match error {
                     ConfigError::FixedHost(_) => error,
                     _ => ConfigError::InFile { path: config.to_owned(), error: Box::new(error) },
                 })

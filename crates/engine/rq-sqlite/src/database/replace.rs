@@ -243,7 +243,7 @@ impl Replacer {
         let (state, index, number) = match state::inspect(&connection, path)? {
             StateLocation::Table(state) => {
                 let index = state.applied.map_or(0, |id| id.index);
-                (state, index, 0)
+                (*state, index, 0)
             }
             StateLocation::Header(mark) => (claimed.clone(), mark.index, mark.file),
             StateLocation::Empty | StateLocation::Unmarked => {

@@ -83,7 +83,7 @@ pub(crate) enum StateLocation {
     /// The file is empty.
     Empty,
     /// All entries of the database use rules 1, and the state is in the state table.
-    Table(StoredState),
+    Table(Box<StoredState>),
     /// The database's header names the last applied entry.
     Header(Mark),
     /// The file holds data but does not record the last applied entry.
@@ -97,7 +97,7 @@ pub(crate) enum StateLocation {
 pub(crate) fn inspect(connection: &Connection, path: &Path) -> Result<StateLocation, OpenError> {
     let refuse = |error: SqliteError| error.into_open_error(path, "reading the database");
     if let Some(state) = table::read(connection, path)? {
-        return Ok(StateLocation::Table(state));
+        return Ok(StateLocation::Table(Box::new(state)));
     }
     let any = "SELECT EXISTS (SELECT 1 FROM sqlite_schema)";
     let any: bool =

@@ -94,7 +94,6 @@ fn newcomer() -> Newcomer {
         sqlite: 0,
         cluster: Some("c".to_owned()),
         process: Some(10),
-        ..Newcomer::default()
     }
 }
 
