@@ -321,6 +321,7 @@ impl<D: Database> Backups<D> {
             return Ok(());
         }
         let (began, time) = (Instant::now(), self.database.now());
+        let may_be_unreadable = last.is_none() && !self.config.timestamp;
         let name = Box::pin(self.choose_name(last, &origin, time, stop)).await?;
         let spare = unless_stopped(stop, Box::pin(self.make_spare(&name))).await?;
         let before_commit = || {
@@ -330,6 +331,11 @@ impl<D: Database> Backups<D> {
             self.check_leadership()
         };
         let target = Target { name: &name, origin: &origin, time, before_commit: &before_commit };
+        let own_copy = if may_be_unreadable {
+            Box::pin(self.store_own_copy(target, stop)).await?
+        } else {
+            None
+        };
         let stored = self.store_database(Treatment::AsConfigured, target, stop).await;
         if let (Err(Error::DamageReported | Error::Copy(_)), Some(spare)) = (&stored, &spare) {
             // Nothing was replaced.
@@ -343,6 +349,9 @@ impl<D: Database> Backups<D> {
             None
         };
         unless_stopped(stop, Box::pin(self.remove_redundant(&name, spare))).await?;
+        if let Some(copy) = own_copy {
+            unless_stopped(stop, Box::pin(self.remove_own_copy(&name, &copy))).await?;
+        }
         self.record_success(index, began, &digest, verified);
         if let Some(keep) = self.config.keep
             && !self.database.reports_damage()

@@ -28,6 +28,11 @@ pub(crate) fn of_unidentified(path: &str, cluster: &str) -> String {
     format!("{path}.before-{cluster}")
 }
 
+/// The name of the second copy that `cluster` stores if it may not read the backup at `path`.
+pub(crate) fn of_own_copy(path: &str, cluster: &str) -> String {
+    format!("{path}.by-{cluster}")
+}
+
 /// Whether `found` is `path` with a timestamp.
 pub(crate) fn is_stamped(found: &str, path: &str) -> bool {
     let ((prefix, last), (found_prefix, found_last)) = (split(path), split(found));

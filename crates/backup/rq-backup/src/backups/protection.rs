@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 
-use super::{Backups, Database};
+use super::{Backups, Database, Treatment};
 use crate::{
     PIN_SUFFIX,
-    destination::Origin,
+    destination::{Origin, Target},
     error::Error,
     foreign::missing_if_denied,
     name,
@@ -115,6 +115,45 @@ impl<D: Database> Backups<D> {
         let Some(newest) = self.last_name().await? else { return Ok(()) };
         let pin = self.config.store.blob(&format!("{newest}{PIN_SUFFIX}"))?;
         Ok(pin.put(Vec::new().into()).await?)
+    }
+
+    /// Stores a second copy under a name of this cluster, if the credentials may not read the backup that `target`
+    /// replaces. A later cluster with these credentials could not preserve that backup. Returns the name of the copy.
+    pub(super) async fn store_own_copy(
+        &self,
+        target: Target<'_>,
+        stop: &mut Stop,
+    ) -> Result<Option<String>, Error> {
+        let Some(cluster) = &target.origin.cluster else { return Ok(None) };
+        let blob = self.config.store.blob(target.name)?;
+        let found = unless_stopped(stop, async { Ok(blob.exists().await) }).await?;
+        if !found.is_err_and(|error| error.is_unauthorized()) {
+            return Ok(None);
+        }
+
+        let name = name::of_own_copy(target.name, cluster);
+        let copy = Target { name: &name, ..target };
+        match self.store_database(Treatment::AsConfigured, copy, stop).await {
+            Ok(_) => Ok(Some(name)),
+            // Credentials for a single name must not block all backups.
+            Err(Error::Store(error)) if error.is_unauthorized() => {
+                tracing::warn!(
+                    component = "uploader",
+                    "cannot store {name}, so another cluster could overwrite the only backup: {error}"
+                );
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Deletes the second `copy` if the backup `stored` is readable after all. S3 also denies the read of a missing
+    /// object, to a client that may not list the bucket.
+    pub(super) async fn remove_own_copy(&self, stored: &str, copy: &str) -> Result<(), Error> {
+        if self.exists(stored).await.unwrap_or(false) {
+            self.remove_copy(copy).await?;
+        }
+        Ok(())
     }
 
     /// Whether a failed backup can take its predecessor with it: a WebDAV server deletes a file before it replaces it,

@@ -323,6 +323,37 @@ async fn a_timestamped_foreign_backup_that_cannot_be_copied_is_not_pruned() {
 }
 
 #[tokio::test]
+async fn write_only_credentials_leave_the_last_backup_of_each_cluster() {
+    let server = Server::start().await;
+    server.plan(&[("HEAD", "daily/db", Fault::Says(403, "AccessDenied")); 100]);
+    back_up(&server, "", "real", 7).await;
+    back_up(&server, "", "empty", 1).await;
+    server.clear_faults();
+    assert_restores(&server, ".by-real", 7).await;
+    assert_restores(&server, "", 1).await;
+}
+
+#[tokio::test]
+async fn credentials_that_may_not_list_leave_no_second_copy() {
+    let server = Server::start().await;
+    // These are the three reads before the first upload.
+    server.plan(&[("HEAD", "daily/db", Fault::Says(403, "AccessDenied")); 3]);
+    back_up(&server, "", "real", 7).await;
+    assert!(server.has_seen("DELETE", "db.by-real"));
+    assert_eq!(fs::read_dir(server.object("daily")).unwrap().count(), 1);
+}
+
+#[tokio::test]
+async fn write_only_credentials_for_one_name_still_store_backups() {
+    let server = Server::start().await;
+    let denied = Fault::Says(403, "AccessDenied");
+    server.plan(&[("HEAD", "daily/db", denied), ("PUT", "db.by-real", denied)].repeat(100));
+    back_up(&server, "", "real", 7).await;
+    server.clear_faults();
+    assert_restores(&server, "", 7).await;
+}
+
+#[tokio::test]
 async fn a_backup_of_unknown_origin_is_kept_once() {
     let server = Server::start().await;
     fs::create_dir(server.object("daily")).unwrap();
