@@ -1,5 +1,7 @@
 //! Which backup of a directory the commands choose, and which ones they keep.
 
+use std::time::Duration;
+
 use rq_tests::{Node, Random, binaries};
 use tokio::runtime::Runtime;
 
@@ -330,8 +332,13 @@ fn a_wal_that_is_not_applied_gets_a_warning() {
     }
     let location = serde_json::json!({ "dir": desk.path("b"), "name": "app.db.gz" });
     let source = serde_json::json!({ "type": "file", "sub": location });
-    let restored = Node::builder().flags([format!("-auto-restore={source}")]).start();
-    assert!(restored.log().contains("looks like the write-ahead log"), "{}", restored.log());
+    let builder = Node::builder().flags([format!("-auto-restore={source}")]);
+    let mut refused = builder.clone().errors_expected().spawn();
+    assert!(!refused.process().wait(Duration::from_secs(60)).success());
+    assert!(refused.log().contains("may hold its latest commits"), "{}", refused.log());
+    desk.ok("mv b/app.db-wal.gz .");
+    assert_eq!(builder.start().value("SELECT count(*) FROM t"), 0);
+    desk.ok("mv app.db-wal.gz b");
 
     let output = desk.ok("gunzip b/*; rqctl restore run b/app.db --to whole.db");
     assert!(!output.contains("warning"), "{output}");

@@ -90,7 +90,7 @@ pub enum Error {
     /// The key for the download is missing or wrong.
     #[error("{0}")]
     Key(rq_blob::encryption::DecryptError),
-    /// A local database has a journal, without which it is not the committed data.
+    /// The database has a journal or a WAL, without which it is not the committed data.
     #[error("{0}")]
     Incomplete(String),
     /// The download cannot be decrypted or decompressed.

@@ -106,6 +106,31 @@ pub fn ignored_wal_warning(database: &str, wal: &str) -> String {
     )
 }
 
+/// Explains why `-auto-restore` must not use the file `chosen`, if a WAL beside it may hold its latest commits.
+///
+/// # Errors
+/// The directory cannot be listed.
+pub(crate) async fn wal_objection(
+    store: &Destination,
+    chosen: &str,
+) -> Result<Option<String>, Error> {
+    let (_, name) = name::split(chosen);
+    let files = store.entries().await?;
+    // A backup that `rqctl` has made is complete.
+    let manifest = format!("{name}{MANIFEST_SUFFIX}");
+    if files.iter().any(|file| file.name == manifest) {
+        return Ok(None);
+    }
+    Ok(files.iter().find(|file| file.may_be_wal_of(name)).map(|wal| {
+        format!(
+            "{} looks like the write-ahead log (WAL) of {name}, and may hold its latest commits. To apply it, put both \
+             files uncompressed into a local directory as NAME and NAME-wal, and restore NAME with rqctl restore run. If \
+             it is left over from another database, move it away",
+            wal.name
+        )
+    }))
+}
+
 /// Logs the warnings about the files beside the backup that `-auto-restore` has downloaded.
 ///
 /// # Errors
@@ -113,10 +138,6 @@ pub fn ignored_wal_warning(database: &str, wal: &str) -> String {
 pub(crate) async fn log_warnings(store: &Destination, chosen: &str) -> Result<(), Error> {
     let (prefix, name) = name::split(chosen);
     let mut files = store.entries().await?;
-    if let Some(wal) = files.iter().find(|file| file.may_be_wal_of(name)) {
-        tracing::warn!("auto-restore: {}", ignored_wal_warning(name, &wal.name));
-    }
-
     let Some(modified) = files.iter().find(|file| file.name == name).map(|file| file.modified)
     else {
         return Ok(());

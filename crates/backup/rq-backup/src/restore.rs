@@ -61,7 +61,14 @@ pub async fn download(config: &RestoreConfig, path: &Path) -> Result<Downloaded,
         return Err(Error::UnknownFormat(replica));
     }
     let (name, bytes, source) = fetched?;
-    // Credentials that may read one object, but not list, are enough for a restore.
+    // Credentials that may read one object, but not list, are enough for a restore. An automatic backup has no WAL.
+    if source.is_none()
+        && let Ok(Ok(Some(objection))) =
+            tokio::time::timeout(STALL_TIMEOUT, neighbors::wal_objection(&config.store, &name))
+                .await
+    {
+        return Err(Error::Incomplete(objection));
+    }
     drop(tokio::time::timeout(STALL_TIMEOUT, neighbors::log_warnings(&config.store, &name)).await);
 
     let identities = config.identities.clone();
