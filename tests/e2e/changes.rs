@@ -398,6 +398,33 @@ fn a_webhook_learns_of_a_restore_a_recovery_and_a_rebuild() {
 }
 
 #[test]
+fn a_webhook_learns_that_an_older_data_directory_was_put_back() {
+    let (desk, received) = (Desk::new(), Arc::default());
+    let config = json!({ "endpoint": endpoint(&received), "transmit_min_backoff": "10ms" });
+    let flags = ["-cdc-config", &config.to_string(), "-archive", &desk.name("archive")];
+    let mut node = Node::builder().flags(flags).errors_expected().start();
+    let directory = node.directory().display().to_string();
+    insert(&node, "kept");
+    node.stop();
+    desk.ok(&format!("cp -a {directory} older"));
+    node.restart();
+    for _ in 0..20 {
+        insert(&node, "lost");
+    }
+    assert!(!entries_until(&received, "lost").contains(&"gap".to_owned()));
+
+    node.stop();
+    desk.ok(&format!("find {directory} -mindepth 1 -delete; cp -a older/. {directory}"));
+    node.restart();
+    entries_until(&received, "gap");
+    insert(&node, "later");
+    // The older directory may not know that the first row was delivered.
+    let mut entries = entries_until(&received, "later");
+    entries.retain(|entry| entry != "kept");
+    assert_eq!(entries, ["lost", "gap", "later"]);
+}
+
+#[test]
 fn a_webhook_learns_of_unrecorded_and_of_dropped_changes() {
     let (address, _) = rq_tests::free_addresses();
     let config = json!({

@@ -156,7 +156,8 @@ async fn serve(
     }
     let backups =
         backups.map(|backups| backups::AutoBackups::start(backups, &config, &node, &slot));
-    let changes = changes::CdcThread::start(changes, &config, &users, &node, &slot)?;
+    let changes =
+        changes::CdcThread::start(changes, archive.as_ref(), &config, &users, &node, &slot)?;
     let metrics = metrics::MetricsExporter::start(&config, node.id(), &server, &slot)?;
     let network = internode.network;
     let running =

@@ -2,13 +2,15 @@
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, Weak,
         atomic::{AtomicU64, Ordering},
     },
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
+use jiff::Timestamp;
+use rq_archive::Service;
 use rq_blob::JobProgress;
 use rq_cdc::{Batch, Config as PushConfig, SendOutcome, Sender};
 use rq_http::{NodeSlot, ServiceStatus};
@@ -26,6 +28,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The reason of the gap that follows a dropped message.
 const DROPPED: &str = "the endpoint did not accept a message within transmit_max_retries";
+
+/// The reason of the gap after the archive has shown that the cluster lacks writes that it once had.
+const WENT_BACK: &str = "older data directories were put back, so writes were lost";
 
 /// Reads the configuration, if there is one.
 ///
@@ -51,6 +56,7 @@ impl CdcThread {
     /// A message that says what is wrong with the certificates.
     pub(super) fn start(
         push: Option<PushConfig>,
+        archive: Option<&Arc<Service>>,
         config: &Config,
         users: &Users,
         node: &Node,
@@ -77,6 +83,8 @@ impl CdcThread {
         let push = CdcSender {
             node: node.clone(),
             origin: NodeOrigin::of(node, &config.data_directory),
+            archive: archive.map(Arc::downgrade).unwrap_or_default(),
+            reported_rollback: Mutex::default(),
             sender,
             stopping,
             // Invalid credentials are reported when the node joins.
@@ -146,6 +154,10 @@ fn show(
 struct CdcSender {
     node: Node,
     origin: NodeOrigin,
+    /// The archive's service, if there is one. Only it can tell that older data directories were put back.
+    archive: Weak<Service>,
+    /// When the archive found the last such rollback of which the consumer was told.
+    reported_rollback: Mutex<Option<Timestamp>>,
     sender: Arc<Sender>,
     stopping: watch::Receiver<bool>,
     /// Presented to other members when they are asked for changes.
@@ -209,6 +221,7 @@ impl CdcSender {
             self.credentials.as_ref(),
         );
         while self.is_wanted() {
+            self.report_rollback();
             let Some((batch, last)) = self.gather(&mut changes) else { continue };
             self.waiting.store(batch.entries() as u64, Ordering::Relaxed);
             let is_empty = batch.entries() == 0;
@@ -228,6 +241,23 @@ impl CdcSender {
                 return;
             }
             self.node.record_changes_delivered(last);
+        }
+    }
+
+    /// Sends a gap if the cluster has gone back in time. The consumer has changes that the cluster lacks, and would
+    /// ignore new ones, whose indexes it has seen.
+    fn report_rollback(&self) {
+        let found = self.archive.upgrade().and_then(|archive| archive.went_back());
+        if found.is_none() || found == *lock(&self.reported_rollback) {
+            return;
+        }
+
+        let mut notice = Batch::default();
+        self.report_gap(&mut notice, Some((self.node.applied_index(), WENT_BACK.to_owned())));
+        let _delivery = self.progress.begin();
+        let sending = self.sender.send(notice, || self.is_wanted());
+        if self.runtime.block_on(sending) != SendOutcome::Interrupted {
+            *lock(&self.reported_rollback) = found;
         }
     }
 
@@ -273,7 +303,7 @@ impl CdcSender {
     }
 
     fn add_gap(&self, batch: &mut Batch, index: u64, reason: &str) {
-        self.sender.add_gap(batch, index, jiff::Timestamp::now().as_millisecond(), reason);
+        self.sender.add_gap(batch, index, Timestamp::now().as_millisecond(), reason);
         *lock(&self.last_gap) = Some(Instant::now());
     }
 

@@ -227,6 +227,11 @@ impl Service {
         self.shared.current_status()
     }
 
+    /// When this process found that the archive has writes that its own cluster has lost.
+    pub fn went_back(&self) -> Option<Timestamp> {
+        lock(&self.shared.status).went_back
+    }
+
     /// Reads the head, and returns whether another cluster owns the archive.
     ///
     /// # Errors
