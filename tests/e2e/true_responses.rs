@@ -172,10 +172,12 @@ fn a_request_whose_only_effect_would_be_forgotten_is_refused() {
         "CREATE TEMP TABLE t (a)",
         "CREATE TABLE IF NOT EXISTS \"Temp\".t (a)",
         "CREATE TEMPORARY VIEW v AS SELECT 1",
+        "CREATE TEMP TABLE t (a); CREATE UNIQUE INDEX i ON [T] (a)",
     ] {
         assert!(error(&node, "/db/execute", &json!([sql])).contains("in one request"), "{sql}");
     }
     node.execute(r#"["CREATE TABLE temp (a)"]"#);
+    node.execute(r#"["CREATE TEMP TABLE t (a)", "CREATE INDEX t_a ON temp (a)"]"#);
     node.execute(r#"["CREATE TEMP TABLE t AS SELECT 1", "INSERT INTO main.temp SELECT * FROM t"]"#);
 
     // rqsh tests a setting with `exact`. The advice of the refusal works for everybody else.

@@ -9,6 +9,7 @@ use rq_sql::{
     classify::{self, Kind, NO_SECURE_DELETE, begins_with, creates_temporary, pragma_assignment},
     parameters::{ambiguous_name, without_value},
     split,
+    token::{Token, TokenKind, tokens},
 };
 
 use crate::server::service::HttpCall;
@@ -77,6 +78,7 @@ impl ForgottenState {
     /// Returns `None` if a statement may use the state.
     fn of(statements: &[Statement], foreign_keys: bool) -> Option<Self> {
         let mut state = Self::default();
+        let mut temporary_names = Vec::new();
         for statement in statements {
             // This spares splitting the text of an ordinary request.
             if begins_with(&statement.sql, &["select", "insert", "update", "delete", "with"]) {
@@ -92,6 +94,12 @@ impl ForgottenState {
                     state.settings.insert(name.to_ascii_lowercase(), is_lost);
                 } else if creates_temporary(span.text) {
                     state.has_temporary_object = true;
+                    temporary_names.extend(name_before_parenthesis(span.text, "table"));
+                } else if let Some(table) = name_before_parenthesis(span.text, "index") {
+                    // An index is as temporary as its table.
+                    if !temporary_names.contains(&table) {
+                        return None;
+                    }
                 } else if !matches!(
                     classify::kind(span.text),
                     Kind::Empty
@@ -106,4 +114,16 @@ impl ForgottenState {
         }
         Some(state)
     }
+}
+
+/// For a statement that creates this `kind` of object, the lowercase name before its list of columns. That is the
+/// table, also for an index.
+fn name_before_parenthesis(sql: &str, kind: &str) -> Option<String> {
+    let head: Vec<_> = tokens(sql)
+        .filter(Token::is_significant)
+        .take_while(|token| token.kind != TokenKind::OpenParenthesis && !token.is_word("as"))
+        .collect();
+    let is_of_kind =
+        head.first()?.is_word("create") && head.iter().take(3).any(|token| token.is_word(kind));
+    head.last().filter(|_| is_of_kind)?.name().map(|name| name.to_ascii_lowercase())
 }
