@@ -79,6 +79,7 @@ fn a_copy_of_the_settings_never_takes_the_archive_of_a_running_cluster() {
     ] {
         let response = staging.post(target, body);
         assert!(response.text().contains(IS_ALIVE), "{target}: {}", response.text());
+        assert_eq!(response.status, 409, "{target}");
     }
     let status = format!("rqctl status --host {}", staging.http_addr());
     wait("the status lacks the refusal", || desk.ok(&status).contains(IS_ALIVE));
@@ -225,6 +226,12 @@ fn a_forgotten_raft_index_is_refused_although_it_selects_a_point_of_the_new_time
     (0..12).for_each(|_| archive_note(&second, "new"));
     second.stop();
     refused_point(at_index(), "already used");
+
+    // A rebuild with 0.11.0 leaves no record of its target. A restore point cannot be left over from it.
+    desk.ok("rm archive/rq/rebuilds.json");
+    refused_point(at_index(), "is not recorded");
+    let point = desk.ok("rqctl archive points archive -o name -q | tail -2 | head -1");
+    node(&desk).flags(["-archive-at", &point]).start();
 }
 
 #[test]

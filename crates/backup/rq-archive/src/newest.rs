@@ -43,15 +43,28 @@ impl Catalog {
         }
 
         // A relative time or a Raft index selects another point each time, so compare the text.
-        if self.archive.past_targets()?.iter().any(|past| past == target) {
+        let past_targets = self.archive.past_targets()?;
+        if past_targets.iter().any(|past| past == target) {
             return Ok(Some("an earlier rebuild has already used this target".to_owned()));
         }
 
         // Nothing is lost with an empty database that took over the archive.
-        let gives_up_rebuild = self.timelines()?.iter().any(|timeline| {
+        let timelines = self.timelines()?;
+        let gives_up_rebuild = timelines.iter().any(|timeline| {
             timeline.first.txid > txid
                 && !(1..=EMPTY_DATABASE_BYTES).contains(&timeline.last.database_bytes)
         });
-        Ok(gives_up_rebuild.then(|| "this target precedes an earlier rebuild".to_owned()))
+        if gives_up_rebuild {
+            return Ok(Some("this target precedes an earlier rebuild".to_owned()));
+        }
+
+        // Releases before 0.12.0 recorded the point that a rebuild restored, but not its target.
+        let is_moving = target.ends_with("ago") || matches!(target.parse(), Ok(At::Index(_)));
+        let has_gone_back = timelines
+            .windows(2)
+            .any(|pair| pair[1].forked_from.is_some_and(|from| from < pair[0].last.txid));
+        Ok((is_moving && has_gone_back && past_targets.is_empty()).then(|| {
+            "an earlier rebuild, whose target is not recorded, may have used this one".to_owned()
+        }))
     }
 }

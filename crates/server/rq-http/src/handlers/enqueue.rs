@@ -66,6 +66,10 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
 /// The reply to a request that would be refused when it leaves the queue, or without the queue.
 fn refuse(call: &HttpCall<'_>, node: &Node, statements: &[Statement]) -> Option<Reply> {
     if let Err(error) = node.check_accepts_sql() {
+        // While all writes are suspended, a client that does not wait needs an error status, as below.
+        if !call.params.wait && error.code() == Code::InvalidRequest {
+            return Some(error::text_reply(call, &error, ""));
+        }
         return Some(error::json_reply(call, &error));
     }
     let (code, message) =
