@@ -718,7 +718,7 @@ fn the_schema_is_shown_as_json_and_command_prefixes_work() {
         (".desc", 0, r#"{"name":"f_data","kind":"shadow table"}"#),
         (".desc t", 0, r#"{"cid":0,"name":"a","#),
         (".mode auto\n.once a.md\nSELECT 1 AS a;\n.shell cat a.md", 0, "| a |"),
-        (".sh", 2, "did you mean .shell or .show?"),
+        (".sh", 2, "did you mean .shell or .show or .shrink?"),
         (".rem 1", 2, "did you mean .remove?"),
         (".once a.db\nSELECT 1;\n.open a.db", 2, ".load a.db"),
     ] {
