@@ -240,7 +240,12 @@ fn restoring(node: &Node) -> std::path::PathBuf {
 
 /// Removes what an interrupted restore has fetched.
 fn remove_interrupted(node: &Node) {
-    drop(fs::remove_dir_all(restoring(node)));
+    // An operator may keep other files in that directory.
+    let directory = restoring(node);
+    for name in ["database", "database.rq.partial", "database.rq.partial.json"] {
+        drop(fs::remove_file(directory.join(name)));
+    }
+    drop(fs::remove_dir(directory));
 }
 
 /// Restores a point from an archive, unless this node's database already has data.
