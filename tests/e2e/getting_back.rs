@@ -95,7 +95,7 @@ fn automatic_backups_need_only_the_public_key() {
     let home = workstation();
     let config =
         json!({ "type": "file", "interval": "50ms", "verify": true, "continue_on_failure": true,
-        "sub": { "dir": path(&home, "backups"), "name": "db.sqlite.gz.age" } })
+        "sub": { "dir": path(&home, "backups"), "name": "db.sqlite.gz" } })
         .to_string();
     let mut node = Node::builder().flags(["-auto-backup", &config]).start();
     node.execute(r#"["CREATE TABLE t AS SELECT 7 AS a"]"#);
@@ -104,7 +104,7 @@ fn automatic_backups_need_only_the_public_key() {
     node.stop();
     node.restart_with(&["-auto-backup", &config, "-encrypt-to", &home.read("a.pub")]);
     home.retry(
-        "grep -q age-encryption backups/db.sqlite.gz.age && rqctl backup verify backups/ --identity a.key",
+        "grep -q age-encryption backups/db.sqlite.gz && rqctl backup verify backups/ --identity a.key",
     );
     let restoring =
         |key| Node::builder().flags(["-auto-restore", &config, "-identity", &path(&home, key)]);

@@ -251,8 +251,9 @@ fn keeps_the_only_automatic_backup() {
     let sub = json!({ "url": server.url("auto"), "name": "db" });
     let config = json!({ "type": "webdav", "interval": "200ms", "no_compress": true, "sub": sub })
         .to_string();
-    let start =
-        |flag| Node::builder().variable("WEBDAV_PASSWORD", PASSWORD).flags([flag, &config]).start();
+    let start = |flag: &str| {
+        Node::builder().variable("WEBDAV_PASSWORD", PASSWORD).flags([flag, &config]).start()
+    };
     let [backup, spare] =
         ["db", "db.previous"].map(|name| server.desk.path("disk/auto").join(name));
     let mut node = start("-auto-backup");
