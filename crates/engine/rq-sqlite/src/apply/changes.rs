@@ -10,6 +10,8 @@
 
 #![expect(unsafe_code, reason = "calls functions of SQLite for which rusqlite needs another build")]
 
+mod unlisted;
+
 use std::{
     ffi::{CStr, CString, c_char, c_int, c_uint, c_void},
     ptr, slice,
@@ -24,6 +26,7 @@ use rq_sql::{ChangeKind, ChangedTable, RowChange, Value, ValueRef, token};
 use rq_sync::lock;
 use rusqlite::{Connection, ffi};
 
+use self::unlisted::UnlistedRows;
 use crate::{
     apply::facts::StatementFacts,
     apply::history::{
@@ -125,6 +128,7 @@ pub(crate) struct ChangeRecorder {
     /// What was recorded before the running statement.
     before_statement: RecordedLength,
     schema_watch: Option<SchemaWatch>,
+    unlisted_rows: Option<UnlistedRows>,
 }
 
 /// How much is recorded at some point.
@@ -209,10 +213,15 @@ impl ChangeRecorder {
     pub(crate) fn watch_schema(&mut self, connection: &Connection, facts: &StatementFacts) {
         let watch = SchemaWatch::begin(connection, facts, &mut self.history());
         self.schema_watch = watch;
+        self.unlisted_rows = self.expect_unlisted_rows(connection, facts);
     }
 
     /// Records how the schema differs from that at [`Self::watch_schema`].
     pub(crate) fn record_schema_changes(&mut self, connection: &Connection) {
+        if let Some(expected) = self.unlisted_rows.take() {
+            self.record_unlisted_rows(connection, expected);
+        }
+
         let Some(watch) = self.schema_watch.take() else { return };
         let history = &mut *self.history();
         for note in watch.finish(connection, history) {

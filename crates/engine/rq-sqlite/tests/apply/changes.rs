@@ -98,7 +98,33 @@ fn each_kind_of_change_is_reported_with_its_values() {
                 "Delete t(id,name,price) 7>0 [7,NULL,NULL] []",
             ],
         ),
-        (&["SELECT * FROM t", "CREATE TABLE u (a)", "DROP TABLE t"], &[]),
+        (&["SELECT * FROM t", "CREATE TABLE u (a)", "DROP TABLE u"], &[]),
+    ];
+    for (statements, expected) in cases {
+        assert_eq!(changes(&[TABLE, ROWS], vec![execute(statements)]), *expected, "{statements:?}");
+    }
+}
+
+#[test]
+fn rows_that_a_schema_change_affects_are_reported_by_their_table() {
+    let dropped =
+        "Delete t(id,name,price) 0>0 [] []: the table was dropped; its rows are not listed";
+    let filled =
+        "Insert u(id) 0>0 [] []: the table was created from a SELECT; its rows are not listed";
+    let converted = "Update t(id,name,price) 0>0 [] []: a column was altered; the converted values are not listed";
+    let cases: &[(&[&str], &[&str])] = &[
+        (&["DROP TABLE T"], &[dropped]),
+        (&["CREATE TABLE u AS SELECT id FROM t", "DROP TABLE t"], &[filled, dropped]),
+        (&["ALTER TABLE t ALTER COLUMN price TO price TEXT"], &[converted]),
+        // The rows of the main database stay as they were.
+        (&["BEGIN", "DROP TABLE t", "ROLLBACK"], &[]),
+        (&["CREATE TABLE u AS SELECT id FROM t WHERE id < 0"], &[]),
+        (&["CREATE TABLE u AS SELECT abs(-9223372036854775807 - id) FROM t"], &[]),
+        (&["CREATE TABLE IF NOT EXISTS t AS SELECT 1"], &[]),
+        (&["CREATE TEMP TABLE t AS SELECT 1", "DROP TABLE t"], &[]),
+        (&["CREATE VIEW v AS SELECT * FROM t", "DROP VIEW v"], &[]),
+        (&["CREATE VIRTUAL TABLE f USING fts5(a)", "DROP TABLE f"], &[]),
+        (&["ALTER TABLE t ALTER COLUMN name TO name TEXT NOT NULL"], &[]),
     ];
     for (statements, expected) in cases {
         assert_eq!(changes(&[TABLE, ROWS], vec![execute(statements)]), *expected, "{statements:?}");

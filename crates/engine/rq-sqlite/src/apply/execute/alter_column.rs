@@ -87,6 +87,7 @@ impl Execution<'_> {
             Err(RebuildError::Stop(stop)) => return Err(stop),
         };
         if result.is_ok() {
+            self.session.changes.record_conversion(self.session.connection(), &statement.table);
             self.session.keep_unit()?;
         } else {
             self.session.undo_unit()?;
