@@ -56,8 +56,10 @@ fn delete(node: &Node, body: &str) -> Response {
     node.request(&Request::new("DELETE", "/remove", body))
 }
 
+/// Sends the JSON body as `curl -d` does.
 fn hand_over(node: &Node, target: &str, body: &str) -> Response {
-    node.request(&Request::post(target, body).header("Content-Type", "application/json"))
+    let form = "application/x-www-form-urlencoded";
+    node.request(&Request::post(target, body).header("Content-Type", form))
 }
 
 fn leader_is(nodes: &[Node], id: &str) {

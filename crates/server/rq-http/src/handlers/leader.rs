@@ -1,9 +1,6 @@
 //! `/leader`: reports the leader, and transfers leadership.
 
-use http::{
-    Method, StatusCode,
-    header::{CONTENT_LENGTH, CONTENT_TYPE},
-};
+use http::{Method, StatusCode};
 use rq_node::{Error, Node, Route};
 use serde_json::Value;
 
@@ -83,18 +80,13 @@ fn refuse(call: &HttpCall<'_>, error: &Error) -> Reply {
     error::text_reply(call, error, "stepdown: ")
 }
 
-/// Reads the target node from the body. The body is ignored unless its content type is exactly that of JSON.
+/// Reads the target node from the body, whatever its content type: `curl -d` declares a form.
 async fn target(call: &mut HttpCall<'_>) -> Result<Option<String>, Reply> {
-    let headers = &call.head.headers;
-    let is_json = headers.get(CONTENT_TYPE).is_some_and(|value| value == "application/json");
-    let length: u64 = headers
-        .get(CONTENT_LENGTH)
-        .and_then(|value| value.to_str().ok()?.parse().ok())
-        .unwrap_or(0);
-    if !is_json || length == 0 {
+    let body = call.read_control_body().await?;
+    if body.is_empty() {
         return Ok(None);
     }
-    let body = call.read_control_body().await?;
+
     let value: Value = serde_json::from_slice(rq_text::without_mark(&body))
         .map_err(|problem| error::bad_request(&format!("invalid JSON: {problem}")))?;
     let named = match value.get("id") {
