@@ -41,7 +41,7 @@ const PART_BYTES: usize = 256 << 10;
 /// The progress of a read on another thread.
 enum ReadProgress {
     /// The read has finished, and nothing has been sent yet.
-    Whole(Result<Results, Error>),
+    Whole(Result<Box<Results>, Error>),
     /// The first part is on its way.
     Sending,
 }
@@ -101,7 +101,7 @@ pub(super) async fn reply(
     let sender = Sender { results, parts, progress: Some(sender), export };
     tokio::task::spawn_blocking(move || sender.run(&read, began, raft_index));
     match progress.await {
-        Ok(ReadProgress::Whole(Ok(results))) => results::reply(call, results, done),
+        Ok(ReadProgress::Whole(Ok(results))) => results::reply(call, *results, done),
         Ok(ReadProgress::Whole(Err(error))) => error::json_reply(call, &error),
         Ok(ReadProgress::Sending) => begin(stream, done),
         Err(_) => error::json_reply(call, &Error::ShuttingDown),
@@ -124,7 +124,7 @@ impl Sender {
         let completion = read.run(&mut self);
         if let Some(progress) = self.progress {
             let results = self.results;
-            drop(progress.send(ReadProgress::Whole(completion.map(|()| results))));
+            drop(progress.send(ReadProgress::Whole(completion.map(|()| Box::new(results)))));
             return;
         }
         let error = completion.err().map(|error| error.to_string());
