@@ -67,6 +67,17 @@ pub enum Error {
     /// The directory or object store of the backups failed.
     #[error(transparent)]
     Store(#[from] rq_blob::Error),
+    /// The credentials allow no way to keep the backup that an upload would replace.
+    #[error(
+        "{name} is not replaced, because it may be the only backup of another cluster; check the credentials, and \
+         allow them either to read {name} and list its bucket, or to write {name}.by-*: {source}"
+    )]
+    Unprotected {
+        /// The name of the backup.
+        name: String,
+        /// The store's refusal of the second copy.
+        source: rq_blob::Error,
+    },
     /// What was stored is not what was sent.
     #[error("verification of {0} failed: the stored backup differs from the uploaded data")]
     Differs(String),

@@ -135,13 +135,8 @@ impl<D: Database> Backups<D> {
         let copy = Target { name: &name, ..target };
         match self.store_database(Treatment::AsConfigured, copy, stop).await {
             Ok(_) => Ok(Some(name)),
-            // Credentials for a single name must not block all backups.
-            Err(Error::Store(error)) if error.is_unauthorized() => {
-                tracing::warn!(
-                    component = "uploader",
-                    "cannot store {name}, so another cluster could overwrite the only backup: {error}"
-                );
-                Ok(None)
+            Err(Error::Store(source)) if source.is_unauthorized() => {
+                Err(Error::Unprotected { name: target.name.to_owned(), source })
             }
             Err(error) => Err(error),
         }

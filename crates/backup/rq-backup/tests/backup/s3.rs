@@ -344,13 +344,21 @@ async fn credentials_that_may_not_list_leave_no_second_copy() {
 }
 
 #[tokio::test]
-async fn write_only_credentials_for_one_name_still_store_backups() {
+async fn write_only_credentials_for_one_name_replace_no_backup() {
     let server = Server::start().await;
-    let denied = Fault::Says(403, "AccessDenied");
-    server.plan(&[("HEAD", "daily/db", denied), ("PUT", "db.by-real", denied)].repeat(100));
     back_up(&server, "", "real", 7).await;
+    let denied = Fault::Says(403, "AccessDenied");
+    server.plan(&[("HEAD", "daily/db", denied), ("PUT", "db.by-empty", denied)].repeat(100));
+    let node = Node::start(&config(&server, ""), &MockDatabase::of_cluster("empty", 1));
+    node.until(|counts| counts.num_uploads_fail >= 1).await;
+    node.stop().await;
     server.clear_faults();
     assert_restores(&server, "", 7).await;
+
+    // With the permission to read, as the error advises, both backups are kept.
+    back_up(&server, "", "empty", 1).await;
+    assert_restores(&server, ".of-real", 7).await;
+    assert_restores(&server, "", 1).await;
 }
 
 #[tokio::test]
