@@ -58,6 +58,7 @@ impl DrainTimer {
 pub(crate) async fn watch(membership: Weak<Membership>) {
     let mut timers = BTreeMap::new();
     let mut next_transfer = Instant::now();
+    let mut has_led = false;
     loop {
         let Some(committed) =
             membership.upgrade().map(|node| node.replication.consensus.view().commit_index)
@@ -70,10 +71,12 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         if node.state.health.is_stopping() {
             return;
         }
-        node.update_timers(&mut timers);
-        if !node.replication.consensus.leads() {
+        let leads = node.replication.consensus.leads();
+        node.update_timers(&mut timers, has_led);
+        if !leads {
             continue;
         }
+        has_led = true;
         join_all(timers.iter().map(|(id, timer)| node.end_drain_if_due(*id, timer, committed)))
             .await;
         if node.is_drained(node.base.identity.raft_id)
@@ -160,14 +163,20 @@ impl Membership {
     }
 
     /// Keeps one timer for each current drain, by Raft ID.
-    fn update_timers(&self, timers: &mut BTreeMap<u64, DrainTimer>) {
+    ///
+    /// A process that `has_led` has seen every drain that preceded it, so it does not ask the wall
+    /// clock, which may jump.
+    fn update_timers(&self, timers: &mut BTreeMap<u64, DrainTimer>, has_led: bool) {
         let consensus = &self.replication.consensus;
         timers.retain(|id, timer| consensus.drain_of(*id) == Some(timer.drain));
         for member in consensus.members() {
             let Some(drain) = member.peer.drain else { continue };
             timers.entry(member.raft_id).or_insert_with(|| {
-                let age_ms =
-                    u64::try_from(self.now_ms().saturating_sub(drain.since_ms)).unwrap_or(0);
+                let age_ms = if has_led {
+                    0
+                } else {
+                    u64::try_from(self.now_ms().saturating_sub(drain.since_ms)).unwrap_or(0)
+                };
                 let initial_age =
                     Duration::from_millis(age_ms).saturating_sub(self.opened_at.elapsed());
                 DrainTimer { drain, first_seen: Instant::now(), initial_age }
