@@ -291,7 +291,7 @@ fn remaining_rows_are_not_reported_as_deleted() {
 }
 
 #[test]
-fn altering_a_column_reports_no_rows() {
+fn altering_a_column_reports_no_copied_rows() {
     let request = execute(&[
         "DELETE FROM t WHERE id = 1",
         "ALTER TABLE t ALTER price TO price TEXT",
@@ -301,6 +301,7 @@ fn altering_a_column_reports_no_rows() {
         changes(&[TABLE, ROWS], vec![request]),
         [
             "Delete t(id,name,price) 1>0 [1,'a',1.0] []",
+            "Update t(id,name,price) 0>0 [] []: a column was altered; the converted values are not listed",
             "Delete t(id,name,price) 2>0 [2,'b','2.5'] []"
         ]
     );

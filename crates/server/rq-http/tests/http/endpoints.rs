@@ -242,7 +242,10 @@ fn a_single_node_cannot_transfer_leadership() {
         .expect_text_error(500, "stepdown: cannot step down to the current Leader");
     named("\u{feff}{\"id\":\"n7\"}", "application/json")
         .expect_text_error(500, "stepdown: node not found in cluster");
-    named(r#"{"id":"n7"}"#, "application/json; charset=utf-8").expect(200, "");
+    for content_type in ["application/json; charset=utf-8", "application/x-www-form-urlencoded"] {
+        named(r#"{"id":"n7"}"#, content_type)
+            .expect_text_error(500, "stepdown: node not found in cluster");
+    }
     let bad = named("{", "application/json");
     assert_eq!(bad.status, 400);
     assert!(bad.text().starts_with("invalid JSON: "), "{}", bad.text());

@@ -154,7 +154,8 @@ async fn hellos_of_other_versions_and_lanes_are_refused_with_the_reason() {
     let rows = [
         (1_u16, 1_u16, 1_u8, 0_u8),
         (9, 1, 4, 0),
-        (9, 2, 1, 1),
+        (9, 2, 1, 0),
+        (9, 9, 1, 1),
         (0, 0, 1, 1),
         (1, 1, 0, 2),
         (1, 1, 5, 2),
