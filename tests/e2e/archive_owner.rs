@@ -24,8 +24,8 @@ fn node(desk: &Desk) -> NodeBuilder {
     Node::builder().flags(flags(desk)).errors_expected()
 }
 
-/// A node whose silence no test outlasts.
-fn patient_owner(desk: &Desk) -> Node {
+/// Starts a node whose heartbeat interval is longer than any test.
+fn node_with_hourly_heartbeat(desk: &Desk) -> Node {
     node(desk).variable(SHORT_HEARTBEAT.0, "1h").start()
 }
 
@@ -136,10 +136,10 @@ fn the_claim_to_a_dead_owners_archive_survives_a_restart_and_admits_no_other_clu
 #[test]
 fn a_single_node_that_has_stopped_passes_its_archive_on_at_once() {
     let desk = Desk::new();
-    let mut owner = patient_owner(&desk);
+    let mut owner = node_with_hourly_heartbeat(&desk);
     archive_note(&owner, "old");
     assert_eq!(owner.stop(), 0);
-    let mut rebuilt = patient_owner(&desk);
+    let mut rebuilt = node_with_hourly_heartbeat(&desk);
     archive_note(&rebuilt, "new");
 
     // A restart voids the announcement.

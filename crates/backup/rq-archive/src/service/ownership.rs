@@ -121,7 +121,7 @@ fn check(shared: &ServiceState, announcement: Announcement) -> Result<bool, Erro
     Ok(is_own)
 }
 
-/// Stands in for the head of an archive that has none.
+/// The placeholder for the head of an archive that has none.
 fn head_of_another_program() -> Head {
     Head { released: false, ..Head::new(Layout::Plain, 0) }
 }

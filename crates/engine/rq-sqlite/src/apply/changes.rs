@@ -6,6 +6,7 @@
 //! - SQLite is patched to compile the same program with and without a hook (`build/patches.rs`).
 //! - When SQLite truncates a table, it visits no rows. For change data capture they are read beforehand, and if a
 //!   trigger truncates the table, a single change reports that. The history scans the table just before it is cleared.
+//! - SQLite reports no rows of a table that it drops or fills from a SELECT. `unlisted` reports those tables.
 //! - What the hook allocates is not charged to the statement.
 
 #![expect(unsafe_code, reason = "calls functions of SQLite for which rusqlite needs another build")]

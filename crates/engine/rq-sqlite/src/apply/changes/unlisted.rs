@@ -44,7 +44,10 @@ impl ChangeRecorder {
             return (!exists(connection, table)).then(|| UnlistedRows::Filled(table.to_owned()));
         }
 
-        let table = facts.redefines.as_deref().filter(|_| !facts.alters)?;
+        if facts.alters {
+            return None;
+        }
+        let table = facts.redefines.as_deref()?;
         self.whole_table_change(connection, table, ChangeKind::Delete, DROPPED)
             .map(UnlistedRows::Dropped)
     }
