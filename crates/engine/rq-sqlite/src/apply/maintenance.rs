@@ -147,15 +147,20 @@ impl Writer {
             self.record_vacuum(Some(Rebuilt { index, cookie }))?;
         }
         let is_done = before.is_some_and(|last_vacuum| last_vacuum.cookie != cookie);
+        let mut row_ids = None;
         let result = if is_done {
             // What VACUUM wrote may have been checkpointed since.
             self.attempt(entry.id, |writer| Mark::write_cleared(writer.connection()))?;
             VacuumOutcome::Done
         } else {
+            row_ids = self.session.changes.row_id_ranges(self.connection());
             self.attempt(entry.id, |writer| writer.vacuum(vacuum))?
         };
         if matches!(result, VacuumOutcome::Failed(_)) {
             self.record_vacuum(None)?;
+        } else {
+            self.session.changes.record_renumbering(self.connection(), row_ids);
+            self.report_changes(entry);
         }
         self.attempt(entry.id, |writer| {
             writer.session.begin()?;

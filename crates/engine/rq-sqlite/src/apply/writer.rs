@@ -8,6 +8,7 @@
 //! when one of them rolls the transaction back.
 
 mod disk_space;
+mod listening;
 mod preparation;
 
 use std::{path::PathBuf, sync::Arc};
@@ -638,21 +639,6 @@ impl Writer {
 
     fn application_id(&self) -> u32 {
         Catalog::of(self.connection()).header(HeaderField::ApplicationId)
-    }
-
-    /// Tells the listener and the history which rows the entry changed.
-    fn notify_listener(&mut self, entry: &Entry<'_>) {
-        self.session.changes.history().finish(self.application_id());
-        if let Some(listener) = self.listener.as_ref().filter(|_| self.session.changes.is_on()) {
-            listener.changes(entry.id, entry.clock_ms, self.session.changes.take());
-        }
-    }
-
-    /// Tells the listener why the rows that the entry changed are unknown.
-    pub(super) fn report_gap(&self, entry: &Entry<'_>, reason: &str) {
-        if let Some(listener) = self.listener.as_ref().filter(|_| self.session.changes.is_on()) {
-            listener.changes(entry.id, entry.clock_ms, Err(reason));
-        }
     }
 
     /// Runs an action that either succeeds or fails locally, and rolls back on failure.

@@ -1,9 +1,9 @@
-//! Reports the rows that a change of the schema removes, adds or converts.
+//! Reports the rows that a change of the schema removes, adds or converts, or that VACUUM renumbers.
 //!
 //! SQLite does not call the hook for these rows. The listener gets one change for the whole table, which has an error
 //! instead of values, so that a consumer knows which table to read again.
 
-use std::ffi::CString;
+use std::{collections::BTreeMap, ffi::CString};
 
 use rq_sql::{ChangeKind, RowChange};
 use rusqlite::Connection;
@@ -12,7 +12,7 @@ use super::ChangeRecorder;
 use crate::{
     apply::{
         facts::StatementFacts,
-        history::catalog::{Catalog, TableKind},
+        history::catalog::{Catalog, Layout, TableKind},
     },
     statement::prepared::PreparedStatement,
 };
@@ -20,6 +20,13 @@ use crate::{
 const DROPPED: &str = "the table was dropped; its rows are not listed";
 const FILLED: &str = "the table was created from a SELECT; its rows are not listed";
 const CONVERTED: &str = "a column was altered; the converted values are not listed";
+const RENUMBERED: &str = "VACUUM has changed the row IDs; the rows are not listed";
+
+/// The lowest and the highest row ID of each table without an `INTEGER PRIMARY KEY`, by name.
+///
+/// VACUUM may number the rows of such a table from 1, in their order. So it changes a row ID only
+/// if it changes one of these two.
+pub(crate) type RowIdRanges = BTreeMap<String, (Option<i64>, Option<i64>)>;
 
 /// What the running statement does to a table if it succeeds.
 #[derive(Debug)]
@@ -82,6 +89,47 @@ impl ChangeRecorder {
                 self.whole_table_change(connection, table, ChangeKind::Update, CONVERTED)
         {
             self.hook.recorded().add(change);
+        }
+    }
+
+    /// Reads the ranges of the row IDs. Returns `None` if that fails.
+    pub(crate) fn row_id_ranges(&self, connection: &Connection) -> Option<RowIdRanges> {
+        let mut ranges = RowIdRanges::new();
+        if !self.is_on() {
+            return Some(ranges);
+        }
+
+        let sql = "SELECT name FROM main.sqlite_schema WHERE type = 'table'";
+        let mut tables = connection.prepare(sql).ok()?;
+        for name in tables.query_map([], |row| row.get::<_, String>(0)).ok()? {
+            let name = name.ok()?;
+            if let TableKind::Ordinary(Layout { table, .. }) = Catalog::of(connection).kind(&name)
+                && table.has_hidden_rowid
+            {
+                let row_id = &table.columns.first()?.name;
+                let source = format!("FROM main.{}", rq_sql::quote_identifier(&name));
+                let sql = format!(
+                    "SELECT (SELECT min({row_id}) {source}), (SELECT max({row_id}) {source})"
+                );
+                ranges.insert(name, connection.query_row(&sql, [], |row| row.try_into()).ok()?);
+            }
+        }
+        Some(ranges)
+    }
+
+    /// Records the tables whose rows a VACUUM has renumbered, given their ranges `before` it.
+    pub(crate) fn record_renumbering(&self, connection: &Connection, before: Option<RowIdRanges>) {
+        let Some((before, after)) = before.zip(self.row_id_ranges(connection)) else {
+            self.hook.recorded().lose("VACUUM may have changed row IDs");
+            return;
+        };
+        for (table, range) in after {
+            if before.get(&table) != Some(&range)
+                && let Some(change) =
+                    self.whole_table_change(connection, &table, ChangeKind::Update, RENUMBERED)
+            {
+                self.hook.recorded().add(change);
+            }
         }
     }
 
