@@ -399,10 +399,20 @@ fn a_webhook_learns_of_a_restore_a_recovery_and_a_rebuild() {
 
 #[test]
 fn a_webhook_learns_that_an_older_data_directory_was_put_back() {
-    let (desk, received) = (Desk::new(), Arc::default());
+    let desk = Desk::new();
+    put_back_an_older_directory(&desk, &["-archive", &desk.name("archive")]);
+}
+
+#[test]
+fn a_webhook_learns_of_an_older_data_directory_without_an_archive() {
+    put_back_an_older_directory(&Desk::new(), &[]);
+}
+
+fn put_back_an_older_directory(desk: &Desk, archive_flags: &[&str]) {
+    let received = Arc::default();
     let config = json!({ "endpoint": endpoint(&received), "transmit_min_backoff": "10ms" });
-    let flags = ["-cdc-config", &config.to_string(), "-archive", &desk.name("archive")];
-    let mut node = Node::builder().flags(flags).errors_expected().start();
+    let builder = Node::builder().flags(["-cdc-config", &config.to_string()]);
+    let mut node = builder.flags(archive_flags.iter().copied()).errors_expected().start();
     let directory = node.directory().display().to_string();
     insert(&node, "kept");
     node.stop();
@@ -422,6 +432,50 @@ fn a_webhook_learns_that_an_older_data_directory_was_put_back() {
     let mut entries = entries_until(&received, "later");
     entries.retain(|entry| entry != "kept");
     assert_eq!(entries, ["lost", "gap", "later"]);
+
+    // An ordinary restart sends no gap.
+    node.stop();
+    received.lock().unwrap().clear();
+    node.restart();
+    insert(&node, "restarted");
+    assert!(!entries_until(&received, "restarted").contains(&"gap".to_owned()));
+}
+
+#[test]
+fn a_webhook_learns_which_tables_vacuum_has_renumbered() {
+    let received = Arc::default();
+    let config = json!({ "endpoint": endpoint(&received) }).to_string();
+    let node = Node::builder().flags(["-cdc-config", &config]).start();
+    let tables = [
+        ("renumbered", "rowid, a", 1),
+        ("without_holes", "a", 3),
+        ("keyed", "id INTEGER PRIMARY KEY, a", 1),
+        ("indexed", "a UNIQUE", 1),
+    ];
+    for (table, columns, deleted) in tables {
+        let statements = json!([
+            format!("CREATE TABLE {table} ({columns})"),
+            format!("INSERT INTO {table} (a) VALUES (1), (2), (3)"),
+            format!("DELETE FROM {table} WHERE a = {deleted}"),
+        ]);
+        node.execute(&statements.to_string());
+    }
+
+    // The second VACUUM has nothing to renumber.
+    node.execute(r#"["VACUUM"]"#);
+    node.execute(r#"["VACUUM"]"#);
+    insert(&node, "last");
+    let events = || -> Vec<Value> {
+        let received = received.lock().unwrap();
+        let entries = received.iter().flat_map(|message| message["payload"].as_array().unwrap());
+        entries.flat_map(|entry| entry["events"].as_array().unwrap().clone()).collect()
+    };
+    wait("the row is not delivered", || events().iter().any(|event| event["table"] == "t"));
+
+    let mut notices = events();
+    notices.retain(|event| event["error"].is_string());
+    assert_eq!(notices.len(), 1, "{notices:?}");
+    assert_eq!(notices[0]["table"], "renumbered");
 }
 
 #[test]

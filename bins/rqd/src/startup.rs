@@ -18,6 +18,7 @@ mod backups;
 mod changes;
 pub(crate) mod check;
 mod cluster;
+mod directory_stamp;
 mod discovery;
 mod extensions;
 mod follow;

@@ -20,7 +20,10 @@ use rq_sync::lock;
 use serde_json::json;
 use tokio::{runtime::Handle, sync::watch};
 
-use super::undelivered::{NodeOrigin, RESPONSE_TIMEOUT, UndeliveredChanges};
+use super::{
+    directory_stamp::DirectoryStamp,
+    undelivered::{NodeOrigin, RESPONSE_TIMEOUT, UndeliveredChanges},
+};
 use crate::config::Config;
 
 /// How often the leader checks that its lease is still valid, and the delay before a failed request is retried.
@@ -31,6 +34,9 @@ const DROPPED: &str = "the endpoint did not accept a message within transmit_max
 
 /// The reason of the gap after the archive has shown that the cluster lacks writes that it once had.
 const WENT_BACK: &str = "older data directories were put back, so writes were lost";
+
+/// The reason of the gap that a leader sends after it has started from a copy of its data directory.
+const COPIED: &str = "the data directory is a copy, which may lack writes";
 
 /// Reads the configuration, if there is one.
 ///
@@ -85,6 +91,7 @@ impl CdcThread {
             origin: NodeOrigin::of(node, &config.data_directory),
             archive: archive.map(Arc::downgrade).unwrap_or_default(),
             reported_rollback: Mutex::default(),
+            stamp: archive.is_none().then(|| DirectoryStamp::check(&config.data_directory)),
             sender,
             stopping,
             // Invalid credentials are reported when the node joins.
@@ -154,10 +161,12 @@ fn show(
 struct CdcSender {
     node: Node,
     origin: NodeOrigin,
-    /// The archive's service, if there is one. Only it can tell that older data directories were put back.
+    /// The archive's service, if there is one. It can tell that older data directories were put back.
     archive: Weak<Service>,
     /// When the archive found the last such rollback of which the consumer was told.
     reported_rollback: Mutex<Option<Timestamp>>,
+    /// Takes the place of the archive, if there is none.
+    stamp: Option<DirectoryStamp>,
     sender: Arc<Sender>,
     stopping: watch::Receiver<bool>,
     /// Presented to other members when they are asked for changes.
@@ -178,6 +187,13 @@ impl CdcSender {
                 self.progress.set_failing(false);
                 continue;
             }
+            // Another leader has every committed write, or reports its own copy.
+            if let Some(stamp) = &self.stamp
+                && self.node.leader().is_some_and(|leader| leader.id != self.node.id())
+            {
+                stamp.accept_copy();
+            }
+
             self.runtime.block_on(self.node.learn_changes_delivered(RESPONSE_TIMEOUT));
             let is_known = self.node.changes_delivered().is_some();
             if !self.wait_as_follower(if is_known {
@@ -247,18 +263,26 @@ impl CdcSender {
     /// Sends a gap if the cluster has gone back in time. The consumer has changes that the cluster lacks, and would
     /// ignore new ones, whose indexes it has seen.
     fn report_rollback(&self) {
-        let found = self.archive.upgrade().and_then(|archive| archive.went_back());
-        if found.is_none() || found == *lock(&self.reported_rollback) {
-            return;
+        if let Some(stamp) = &self.stamp
+            && stamp.is_copy()
+            && self.send_gap(COPIED)
+        {
+            stamp.accept_copy();
         }
 
-        let mut notice = Batch::default();
-        self.report_gap(&mut notice, Some((self.node.applied_index(), WENT_BACK.to_owned())));
-        let _delivery = self.progress.begin();
-        let sending = self.sender.send(notice, || self.is_wanted());
-        if self.runtime.block_on(sending) != SendOutcome::Interrupted {
+        let found = self.archive.upgrade().and_then(|archive| archive.went_back());
+        if found.is_some() && found != *lock(&self.reported_rollback) && self.send_gap(WENT_BACK) {
             *lock(&self.reported_rollback) = found;
         }
+    }
+
+    /// Sends a gap up to the last applied entry, and returns whether it was delivered.
+    fn send_gap(&self, reason: &str) -> bool {
+        let mut notice = Batch::default();
+        self.report_gap(&mut notice, Some((self.node.applied_index(), reason.to_owned())));
+        let _delivery = self.progress.begin();
+        let sending = self.sender.send(notice, || self.is_wanted());
+        self.runtime.block_on(sending) != SendOutcome::Interrupted
     }
 
     /// Waits for changes, and then for more that fit into the same message. Also returns the last entry in it; `None` if
