@@ -4806,17 +4806,18 @@ module completions {
     --delimiter: string       # Field delimiter: one character, or tab [default: auto-detect]
     --encoding: string        # Character encoding, like windows-1252 [default: from the byte-order mark, or UTF-8]
     --decimal: string@"nu-complete rqctl load decimal" # Decimal separator, for files in which it is ambiguous
+    --date-format: string     # Pattern of the values for date and time columns, as in %d/%m/%Y, or keep to store their text; may be repeated
     --null: string            # Text that means NULL [default: an empty value; \N in TSV]
     --header: string          # Line number of the header, if other lines precede it
     --no-header               # The file has no header row
     --columns: string         # Target columns in file order, instead of the header's names; - skips a column
     --type: string            # Type of a column, instead of the inferred one, as in zip=TEXT; may be repeated
     --json-key: string        # Key under which a JSON object holds the array of rows; empty if the object is one row [default: auto-detect]
-    --no-exact                # Read an export of the console or rqsh --exact as plain CSV, in which quotes do not mark strings
+    --no-exact                # Read an export of the console or rqsh --exact like any other file, whose strings may be numbers or dates
     --keep-spaces             # Keep spaces after delimiters, even if the header has them too
     --trim                    # Trim whitespace around values
     --ragged                  # Accept rows with fewer or more values than the header
-    --mixed                   # Allow text in numeric columns
+    --mixed                   # Allow other text in numeric, date and boolean columns
     --keep-empty              # Insert rows without any value instead of skipping them
     --skip-empty              # Skip rows without any value, even in a file with one column
     --create                  # Create the table if it does not exist, inferring its columns from the file

@@ -6,18 +6,18 @@ use rq_tests::{Node, Random, RandomTable, binaries};
 use tempfile::TempDir;
 
 /// A node, and a directory for files.
-struct Place {
-    node: Node,
+pub(crate) struct Place {
+    pub(crate) node: Node,
     directory: TempDir,
 }
 
 impl Place {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { node: Node::start(), directory: TempDir::new().unwrap() }
     }
 
     /// Runs a tool, and returns its exit code, standard output and standard error.
-    fn run(&self, program: &Path, words: &[&str]) -> (i32, String, String) {
+    pub(crate) fn run(&self, program: &Path, words: &[&str]) -> (i32, String, String) {
         let mut command = Command::new(program);
         command.args(words).args(["--host", self.node.http_addr()]);
         command.env_clear().env("HOME", self.directory.path()).current_dir(self.directory.path());
@@ -27,21 +27,26 @@ impl Place {
     }
 
     /// Saves a file and loads it. Returns the exit code and the messages.
-    fn load(&self, name: &str, bytes: impl AsRef<[u8]>, words: &[&str]) -> (i32, String) {
+    pub(crate) fn load(
+        &self,
+        name: &str,
+        bytes: impl AsRef<[u8]>,
+        words: &[&str],
+    ) -> (i32, String) {
         fs::write(self.directory.path().join(name), bytes).unwrap();
         let (code, printed, said) = self.run(binaries::rqctl(), &[&["load", name], words].concat());
         (code, printed + &said)
     }
 
     /// The rows of table `t` as SQL literals, separated by spaces.
-    fn stored(&self) -> String {
+    pub(crate) fn stored(&self) -> String {
         let words = ["-o", "quote", "-c", "SELECT * FROM t"];
         self.run(binaries::rqsh(), &words).1.trim_end().replace('\n', " ")
     }
 
     /// Loads each file into a new table, or into one with the given columns, and checks the rows and a part of the
     /// messages. An empty part means that there is no note; no rows, that the file is rejected.
-    fn expect(&self, columns: Option<&str>, cases: &[[&str; 5]]) {
+    pub(crate) fn expect(&self, columns: Option<&str>, cases: &[[&str; 5]]) {
         for [name, text, flags, rows, part] in cases {
             self.node.execute(r#"["DROP TABLE IF EXISTS t"]"#);
             if let Some(columns) = columns {
@@ -114,7 +119,7 @@ fn the_booleans_and_bytes_of_postgresql_are_converted_or_reported() {
         ["a.csv", text, "", "1,x'00ff' 0,x''", "which is stored as a BLOB; use --type photo=TEXT"],
         ["a.csv", text, "--type photo=TEXT", r"1,'\x00ff' 0,'\x'", ""],
         ["a.tsv", "active\tphoto\nt\t\\\\x41\n", "", "1,x'41'", "stored as a BLOB"],
-        ["a.csv", "active,photo\nyes,\\x0\n", "", r"'yes','\x0'", "active: line 2 has \"yes\""],
+        ["a.csv", "active,photo\nyes,\\x0\n", "--mixed", r"'yes','\x0'", ""],
     ]);
     #[rustfmt::skip]
     place.expect(None, &[
@@ -134,7 +139,7 @@ fn numbers_are_stored_exactly_or_the_decision_is_reported() {
         ["a.csv", "v\n1e400\n0.5\n", "", "'1e400' '0.5'", "v: TEXT, because line 2"],
         ["a.csv", "k;v\na;1,5\nb;123.456.789.012.345.678\n", "", "'a',1.5 'b',123456789012345678", "v: NUMERIC"],
         ["a.csv", "k;v\na;1.234.567.890.123.456.789.012\n", "", "'a','1.234.567.890.123.456.789.012'", "v: TEXT"],
-        ["a.csv", "v\n0.12345678901234567891\n", "", "0.12345678901234568", "in line 2 is rounded"],
+        ["a.csv", "v\n0.12345678901234567891\n", "--type v=REAL", "0.12345678901234568", "in line 2 is rounded"],
         ["a.csv", "k;v\na;1,5\n", "", "'a',1.5", "- v: REAL, read with a decimal comma"],
         ["a.csv", "k,v\na, 007\n", "", "'a',' 007'", "v: TEXT, because line 2 has \"007\""],
         ["a.csv", "v\n007\n", "--type v=integer", "7", ""],

@@ -161,10 +161,10 @@ fn invalid_or_ambiguous_input_is_located_and_changes_nothing() {
         assert_eq!((ended.code, written), (Some(code), Vec::new()), "{text}: {ended:?}");
         assert!(ended.stderr.contains(said), "{text}: {ended:?}");
     }
-    let (ended, written) = load("a.ndjson", b"{\"id\":1}\n{\"price\":\"1,5\"}\n", &[]);
+    let (ended, written) = load("a.ndjson", b"{\"id\":1}\n{\"price\":\"1,5 kg\"}\n", &[]);
     assert_eq!((ended.code, written), (Some(8), Vec::new()), "{ended:?}");
     assert!(
-        ended.stderr.contains("a.ndjson:2: column price: \"1,5\" is not a number"),
+        ended.stderr.contains("a.ndjson:2: column price: \"1,5 kg\" is not a number"),
         "{ended:?}"
     );
     let home = home();

@@ -10,10 +10,13 @@ const USUAL_KEYS: [&str; 5] = ["data", "rows", "records", "results", "value"];
 /// How many keys of the object are examined, and how many bytes of each.
 const KEYS_MAX: usize = 1000;
 
+/// How a column begins in the JSON that pandas writes by default.
+const PANDAS_COLUMN: &[u8] = b"{\"0\":";
+
 /// A member of the top-level object.
 struct Member {
     key: String,
-    /// The offset of its value, and the value's first two significant bytes.
+    /// The offset of its value, and the value's first significant bytes.
     offset: u64,
     start: Vec<u8>,
 }
@@ -35,13 +38,15 @@ pub(crate) fn find_rows(
     source: impl BufRead,
     told: &FormatOptions,
 ) -> Result<(), FileError> {
-    if told.json_key.as_deref() == Some("") {
+    if told.json_key.as_deref() == Some("") || form.is_exact && told.json_key.is_none() {
         return Ok(());
     }
     let outline = outline(source);
     let members = if outline.is_followed { &[][..] } else { &outline.members };
-    let arrays: Vec<_> =
-        members.iter().filter(|member| matches!(member.start[..], [b'[', b'{' | b']'])).collect();
+    let arrays: Vec<_> = members
+        .iter()
+        .filter(|member| matches!(member.start[..], [b'[', b'{' | b']', ..]))
+        .collect();
     let names = || arrays.iter().map(|it| format!("{:?}", it.key)).collect::<Vec<_>>().join(", ");
     let chosen = if let Some(key) = &told.json_key {
         let others =
@@ -54,6 +59,10 @@ pub(crate) fn find_rows(
         let is_column =
             |it: &Member| told.columns.iter().any(|name| name.eq_ignore_ascii_case(&it.key));
         let may_be_row = form.is_named_lines || members.iter().all(is_column);
+        let has_rows = usual.iter().any(|it| it.start[1] == b'{');
+        if !has_rows && holds_table(members, may_be_row, form.is_named_lines) {
+            return Err(FileError::line(1, crate::NOT_OBJECTS));
+        }
         match (&arrays[..], &usual[..]) {
             _ if may_be_row && !outline.is_multiline => return Ok(()),
             (_, [only]) => *only,
@@ -86,6 +95,21 @@ pub(crate) fn find_rows(
     Ok(())
 }
 
+/// Whether the members of an object may be a whole table, in a layout other than an array of objects.
+fn holds_table(members: &[Member], may_be_row: bool, is_named_lines: bool) -> bool {
+    let all_begin = |start: &[u8]| {
+        !members.is_empty() && members.iter().all(|member| member.start.starts_with(start))
+    };
+    if is_named_lines {
+        return all_begin(PANDAS_COLUMN);
+    }
+    let has = |start: &[u8]| members.iter().any(|member| member.start.starts_with(start));
+    let is_empty = members.iter().all(|member| member.start.starts_with(b"[]"));
+
+    // Each member is a column or a row, or one member is an array of rows.
+    all_begin(b"{") || all_begin(b"[") && !has(b"[{") && !is_empty || has(b"[[") && !may_be_row
+}
+
 /// Scans the first object without holding its values. It stops at unreadable text, which the reader reports later.
 fn outline(source: impl BufRead) -> Outline {
     let mut outline = Outline::default();
@@ -103,7 +127,7 @@ fn outline(source: impl BufRead) -> Outline {
         }
         match (&mut key, outline.members.last_mut()) {
             (Some(key), _) if (is_quoted || byte == b'"') && key.len() < KEYS_MAX => key.push(byte),
-            (None, Some(member)) if member.start.len() < 2 => {
+            (None, Some(member)) if member.start.len() < PANDAS_COLUMN.len() => {
                 member.offset = if member.start.is_empty() { offset } else { member.offset };
                 member.start.push(byte);
             }

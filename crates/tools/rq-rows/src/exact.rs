@@ -4,6 +4,8 @@
 //! NULL is empty. A string that a spreadsheet would evaluate may be prefixed with an apostrophe. Other writers quote
 //! either all column names or only those that need it, so the first line identifies the dialect: it starts with a
 //! byte-order mark, quotes its first name and no other needlessly, and ends with a line feed.
+//!
+//! Exact JSON is ordinary JSON whose strings mean nothing but text. [`OBJECT_START`] identifies it.
 
 use std::borrow::Cow;
 
@@ -11,6 +13,15 @@ use rq_sql::Value;
 
 /// The characters that make a spreadsheet evaluate a value as a formula.
 const FORMULA_STARTS: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
+
+/// How each row of exact JSON begins. Other writers put one space there, a line break, or nothing.
+pub const OBJECT_START: &str = "{   ";
+
+/// Whether a JSON file is exact, judging by its first row.
+pub(crate) fn is_json(text: &str) -> bool {
+    let row = text.strip_prefix('[').unwrap_or(text);
+    row.strip_prefix(OBJECT_START).is_some_and(|rest| rest.starts_with('"'))
+}
 
 /// Formats a string. `defuses` also escapes formulas; strings that look like escaped formulas are always escaped.
 pub fn string(text: &str, defuses: bool) -> String {

@@ -35,13 +35,15 @@ pub struct FormatOptions {
     pub format: Option<Format>,
     /// The value separator.
     pub separator: Option<u8>,
+    /// A separator that is used without detection, if it splits most rows.
+    pub likely_separator: Option<u8>,
     /// Its encoding.
     pub encoding: Option<Encoding>,
     /// The text that means NULL.
     pub null: Option<String>,
     /// The key under which a JSON object holds the rows; empty if the object is itself a row.
     pub json_key: Option<String>,
-    /// Whether [`exact`] CSV is read like any other.
+    /// Whether an [`exact`] export is read like any other.
     pub ignores_exact: bool,
     /// Whether the rows may differ in length.
     pub is_ragged: bool,
@@ -71,7 +73,7 @@ pub struct FileFormat {
     pub has_mark: bool,
     /// Whether its rows are the elements of a JSON list, so that a line may hold many.
     pub is_list: bool,
-    /// Whether it is [`exact`] CSV.
+    /// Whether it is an [`exact`] export.
     pub is_exact: bool,
     /// The decisions that affect its values, each with the option that overrides it.
     pub notes: Vec<String>,
@@ -156,6 +158,7 @@ impl FileFormat {
         };
         if form.format == Format::Ndjson {
             form.is_list = text.trim_start().starts_with('[');
+            form.is_exact = exact::is_json(&text) && !told.ignores_exact && told.null.is_none();
         } else if !form.find_exact(&text, told) {
             form.find_separator(&text, told, named).map_err(|reason| wrong(&reason))?;
         }
@@ -245,9 +248,14 @@ impl FileFormat {
         if told.format.is_none() && named.is_none() && text.trim_start().starts_with('[') {
             return Err("this may be a JSON array: choose --format json or --format csv".to_owned());
         }
+        let splits_most = |separator: &u8| {
+            let widths = widths(text, *separator, self.line_end);
+            widths.iter().filter(|width| **width > 1).count() * 2 > widths.len()
+        };
         self.separator = told
             .separator
             .or(declared)
+            .or(told.likely_separator.filter(splits_most))
             .map_or_else(|| separator(text, self.line_end, told.is_ragged), Ok)?;
         if self.separator == b'\t' && told.format.is_none() && named.is_none() {
             self.format = Format::Tsv;

@@ -10,7 +10,7 @@ use serde::{
 };
 use serde_json::value::RawValue;
 
-use crate::exact;
+use crate::{Row, exact, number};
 
 /// An object whose names may occur twice, and whose numbers are as they were written.
 struct Object<'a>(Vec<(String, &'a RawValue)>);
@@ -39,13 +39,15 @@ impl<'de: 'a, 'a> Deserialize<'de> for Object<'a> {
     }
 }
 
-/// Returns the names and values of a line.
-pub(crate) fn object(line: &str) -> Result<(Vec<String>, Vec<Value>), String> {
+/// Reads the names and values of a row from its text.
+pub(crate) fn parse(row: &mut Row) -> Result<(), String> {
+    let line = row.text.as_str();
     let Object(pairs) = serde_json::from_str(line).map_err(|error| {
         let text = error.to_string();
         let rest = line.get(error.column().saturating_sub(1)..).unwrap_or_default();
         let advice = match error.classify() {
             serde_json::error::Category::Eof => "; each row must be on one line: jq -c . FILE",
+            _ if line.trim_start().starts_with('[') => "; convert rows that are arrays to objects",
             _ if rest.starts_with("NaN") || rest.starts_with("Inf") => {
                 "; JSON has no NaN or Infinity: write null or 9e999"
             }
@@ -62,10 +64,16 @@ pub(crate) fn object(line: &str) -> Result<(Vec<String>, Vec<Value>), String> {
         if names.contains(&name) {
             return Err(format!("{name:?} has two values"));
         }
-        values.push(value(raw.get()).map_err(|reason| format!("{name:?}: {reason}"))?);
+        let value = value(raw.get()).map_err(|reason| format!("{name:?}: {reason}"))?;
+        if matches!(value, Value::Real(_)) && number::is_rounded(raw.get()) {
+            row.rounded.push((values.len(), raw.get().to_owned()));
+        }
+        values.push(value);
         names.push(name);
     }
-    Ok((names, values))
+    row.names = Some(names);
+    row.values = values;
+    Ok(())
 }
 
 /// Converts a value. Arrays and objects are kept as text, which SQLite's JSON functions can read.

@@ -1,8 +1,8 @@
 //! Files of rows as people save them: CSV, TSV and JSON, in their encodings, with their separators and numbers.
 //!
 //! [`FileFormat::find`] detects a file's format from its beginning, and [`FileFormat::examine`] settles what needs the whole file; a
-//! [`Reader`] returns its rows; [`number`] parses localized numbers. Nothing is guessed silently: a decision is recorded
-//! in [`FileFormat::notes`] with the option that overrides it, and ambiguous input is an error that names its position.
+//! [`Reader`] returns its rows; [`number`] and [`date`] parse localized values. Nothing is guessed silently: a decision
+//! is recorded in [`FileFormat::notes`] with the option that overrides it, and ambiguous input is an error that names its position.
 //! [`exact`] is the CSV dialect that keeps types, and [`script`] reads SQL scripts in the same encodings.
 //! [`migration`] selects the statements to run from the file of a migration tool.
 
@@ -15,6 +15,7 @@ mod separated;
 mod tabs;
 mod text;
 
+pub mod date;
 pub mod exact;
 pub mod migration;
 pub mod number;
@@ -30,6 +31,11 @@ pub use self::{
     text::{Encoding, encoding},
 };
 
+/// The error for JSON that holds a table in a layout that is not supported.
+pub const NOT_OBJECTS: &str = "this JSON seems to hold a table, but not as one object per row; convert it to \
+                               [{\"column\": value, ...}, ...], in pandas with orient=\"records\", or use \
+                               --json-key '' if the object is one row";
+
 /// A row of a file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
@@ -39,6 +45,8 @@ pub struct Row {
     pub names: Option<Vec<String>>,
     /// Its values.
     pub values: Vec<Value>,
+    /// The JSON numbers that have more digits than their `values`: the position and the text of each.
+    pub rounded: Vec<(usize, String)>,
     /// Its original text, converted to UTF-8.
     pub text: String,
 }

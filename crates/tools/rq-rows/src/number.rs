@@ -71,6 +71,21 @@ pub fn read(text: &str) -> Option<Reading> {
     }
 }
 
+/// Whether a real number in SQL notation has digits that are lost if it is stored as a REAL and printed again.
+pub fn is_rounded(number: &str) -> bool {
+    // A REAL keeps any 15 digits, unless the exponent is extreme.
+    if number.len() <= 15 && !number.contains(['e', 'E']) {
+        return false;
+    }
+    let digits = |number: &str| {
+        let mantissa = number.split(['e', 'E']).next().unwrap_or_default();
+        mantissa.replace(['.', '-', '+'], "").trim_matches('0').to_owned()
+    };
+    number
+        .parse()
+        .is_ok_and(|real: f64| real.is_finite() && digits(&format!("{real:e}")) != digits(number))
+}
+
 /// Converts a number to SQL notation, given its decimal separator. Thousands may be grouped by the given character or a
 /// space.
 fn parse(text: &str, mark: char, between: char) -> Option<String> {

@@ -44,6 +44,19 @@ impl Reader {
         self.form.skips_spaces
     }
 
+    /// Skips rows of CSV or TSV without parsing them. An empty line counts as a row.
+    ///
+    /// # Errors
+    /// The file cannot be read, or a quote is not closed.
+    pub fn skip_rows(&mut self, count: usize) -> Result<(), FileError> {
+        for _ in 0..count {
+            if self.bytes()?.is_none() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
     /// Reads the bytes of a row, without its terminator.
     fn bytes(&mut self) -> Result<Option<Vec<u8>>, FileError> {
         let line = self.lines + 1;
@@ -113,18 +126,19 @@ impl Reader {
             if text.trim_matches(' ').is_empty() && !is_row {
                 continue;
             }
+            let mut row = Row { line, names: None, values: Vec::new(), rounded: Vec::new(), text };
             let parsed = match self.form.format {
                 Format::Csv => {
-                    separated::csv(&text, &self.form, line == 1).map(|values| (None, values))
+                    separated::csv(&row.text, &self.form, line == 1).map(|it| row.values = it)
                 }
-                Format::Tsv => separated::tsv(&text, &self.form).map(|values| (None, values)),
-                Format::Ndjson => json::object(&text)
-                    .map(|(names, values)| (Some(names), values))
-                    .map_err(|reason| (None, reason)),
+                Format::Tsv => separated::tsv(&row.text, &self.form).map(|it| row.values = it),
+                Format::Ndjson => json::parse(&mut row).map_err(|reason| (None, reason)),
             };
             return match parsed {
-                Ok((names, values)) => Ok(Some(Row { line, names, values, text })),
-                Err((column, reason)) => Err(FileError { line, column, reason, text: Some(text) }),
+                Ok(()) => Ok(Some(row)),
+                Err((column, reason)) => {
+                    Err(FileError { line, column, reason, text: Some(row.text) })
+                }
             };
         }
     }

@@ -105,7 +105,7 @@ fn objects_keep_their_names_and_their_numbers() {
         "2:a,e=Integer(1)|{\"x\": [1.50]}",
         "4: \"a\" has two values",
         "5: \"a\": 9223372036854775808 is too large for a SQLite number; put it in quotes to store it as text",
-        "6: character 0: invalid type: sequence, expected an object, {\"column\": value, ...}",
+        "6: character 0: invalid type: sequence, expected an object, {\"column\": value, ...}; convert rows that are arrays to objects",
         "7: character 1: EOF while parsing an object; each row must be on one line: jq -c . FILE",
     ];
     assert_eq!(read("a.txt", text.as_bytes(), &FormatOptions::default()), expected);

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint};
-use rq_rows::{Encoding, Format, encoding, number::Mark};
+use rq_rows::{Encoding, Format, date::DateFormat, encoding, number::Mark};
 
 use super::target::RecoveryTarget;
 use crate::Location;
@@ -46,6 +46,12 @@ pub struct Rows {
     /// The file's name in messages, if not its path.
     #[arg(skip)]
     pub source_name: Option<String>,
+    /// The number of lines that `.import --skip` skips. What follows is data if the table exists, as in sqlite3.
+    #[arg(skip)]
+    pub leading_lines: Option<usize>,
+    /// The shell's `.separator`.
+    #[arg(skip)]
+    pub likely_separator: Option<u8>,
     /// File format [default: detected from the name and content]
     #[arg(long, value_enum, requires = "table")]
     pub format: Option<RowFormat>,
@@ -58,6 +64,12 @@ pub struct Rows {
     /// Decimal separator, for files in which it is ambiguous
     #[arg(long, value_enum, value_name = "MARK", requires = "table")]
     pub decimal: Option<Decimal>,
+    /// Pattern of the values for date and time columns, as in %d/%m/%Y, or keep to store their text; may be repeated
+    ///
+    /// A pattern has the fields of strptime, such as %Y, %y, %m, %b, %d, %H, %I, %M, %S, %p and %z. A time may follow a
+    /// date without being in the pattern. Without this option, only unambiguous dates are converted.
+    #[arg(long, value_name = "PATTERN", requires = "table")]
+    pub date_format: Vec<DateFormat>,
     /// Text that means NULL [default: an empty value; \N in TSV]
     #[arg(long, value_name = "TEXT", requires = "table")]
     pub null: Option<String>,
@@ -79,7 +91,7 @@ pub struct Rows {
     /// Key under which a JSON object holds the array of rows; empty if the object is one row [default: auto-detect]
     #[arg(long, value_name = "KEY", requires = "table")]
     pub json_key: Option<String>,
-    /// Read an export of the console or rqsh --exact as plain CSV, in which quotes do not mark strings
+    /// Read an export of the console or rqsh --exact like any other file, whose strings may be numbers or dates
     #[arg(long, requires = "table")]
     pub no_exact: bool,
     /// Keep spaces after delimiters, even if the header has them too
@@ -94,7 +106,7 @@ pub struct Rows {
     /// --create adds to a new table, or into further columns that --columns names. A value without a column is an error.
     #[arg(long, requires = "table")]
     pub ragged: bool,
-    /// Allow text in numeric columns
+    /// Allow other text in numeric, date and boolean columns
     #[arg(long, requires = "table")]
     pub mixed: bool,
     /// Insert rows without any value instead of skipping them

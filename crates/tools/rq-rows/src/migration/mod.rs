@@ -95,7 +95,7 @@ pub struct UpSections<R> {
     /// The number of the line that is being read.
     line: usize,
     is_at_line_start: bool,
-    /// Whether the line is a command of the shell, and so not SQL.
+    /// Whether the line is a command or a `#` comment of the shell, and so not SQL.
     is_dot_command: bool,
     /// Whether the rest of the line is a comment or a dot command, in which quotes mean nothing.
     ignores_rest_of_line: bool,
@@ -248,7 +248,8 @@ impl<R: Read> UpSections<R> {
     fn find_comment(&mut self, text: &[u8]) -> Option<usize> {
         let is_dot_command = self.is_at_line_start
             && self.lexer == Lexer::Code
-            && matches!(text, [b'.' | b'\\', letter, ..] if letter.is_ascii_alphabetic());
+            && (text.starts_with(b"#")
+                || matches!(text, [b'.' | b'\\', letter, ..] if letter.is_ascii_alphabetic()));
         if is_dot_command {
             self.is_dot_command = true;
             self.ignores_rest_of_line = true;

@@ -11,12 +11,13 @@ use rq_rows::{
 use rq_terminal::failure::Failure;
 
 use super::{
+    dates::DateStats,
     job::{Job, failure, invalid},
     keys::Keys,
     notes,
     stats::{ColumnStats, Tally},
-    table::{Column, Origin, Table},
-    walk::Walk,
+    table::{Column, Kind, Origin, Table},
+    walk::{Record, Walk},
 };
 use crate::counted;
 
@@ -47,6 +48,13 @@ pub(super) struct Checked {
     pub(super) notes: Vec<String>,
 }
 
+/// The statistics of each column.
+#[derive(Default)]
+struct Found {
+    columns: Vec<ColumnStats>,
+    dates: Vec<DateStats>,
+}
+
 /// Validates a file. With `--rejects`, unreadable rows are not an error here: they are rejected while sending.
 pub(super) fn check(
     job: &Job,
@@ -55,12 +63,12 @@ pub(super) fn check(
     is_wanted: &dyn Fn() -> bool,
 ) -> Result<Checked, Failure> {
     let fail = |wrong: FileError| failure(&job.name, &wrong);
-    table.adapt(&job.form, &job.rows.types).map_err(|reason| invalid(&reason))?;
-    let (mut checked, mut columns) = loop {
+    table.adapt(&job.form, &job.rows).map_err(|reason| invalid(&reason))?;
+    let (mut checked, Found { mut columns, dates }) = loop {
         let aliases = table.aliases.len();
-        let (checked, columns) = scan(job, file, table, is_wanted).map_err(fail)?;
+        let (checked, found) = scan(job, file, table, is_wanted).map_err(fail)?;
         if checked.table.aliases.len() == aliases {
-            break (checked, columns);
+            break (checked, found);
         }
         // Earlier rows may have used a key before it got its own column.
         table = checked.table;
@@ -93,6 +101,10 @@ pub(super) fn check(
         }
         checked.notes.extend(notes::about(job, column, found, checked.mark));
     }
+    for (column, found) in table.columns.iter_mut().zip(&dates) {
+        column.dates.settle(&column.name, found).map_err(fail)?;
+        checked.notes.extend(notes::about_dates(column, found));
+    }
     Ok(checked)
 }
 
@@ -102,10 +114,9 @@ fn scan(
     file: &File,
     table: Table,
     is_wanted: &dyn Fn() -> bool,
-) -> Result<(Checked, Vec<ColumnStats>), FileError> {
+) -> Result<(Checked, Found), FileError> {
     let mut walk = Walk::begin(job, file, table, "checking")?;
-    let is_typed = job.form.is_typed();
-    let mut columns: Vec<ColumnStats> = Vec::new();
+    let mut found = Found::default();
     let (mut rows, mut first) = (0, Vec::new());
     while let Some(record) = walk.next() {
         let record = match record {
@@ -114,23 +125,7 @@ fn scan(
             Err(wrong) => return Err(wrong),
         };
         rows += 1;
-        columns.resize_with(walk.table.columns.len().max(columns.len()), ColumnStats::default);
-        for (index, value) in &record.cells {
-            columns[*index].note(value, record.line, is_typed);
-            let column = &walk.table.columns[*index];
-            if !column.is_numeric()
-                || columns[*index].strings.count == 0
-                || job.rows.rejects.is_some()
-            {
-                continue;
-            }
-            // The decimal separator is not known yet, so try both. In JSON it is always a point.
-            let other = if is_typed { Mark::Point } else { Mark::Comma };
-            let read = |mark| column.value(value.clone(), mark, job.rows.mixed);
-            if let (Err(reason), Err(_)) = (read(Mark::Point), read(other)) {
-                return Err(FileError::line(record.line, reason));
-            }
-        }
+        found.note(job, &mut walk.table, &record)?;
         if first.len() < PREVIEW_ROWS {
             first.push(record.cells);
         }
@@ -145,7 +140,43 @@ fn scan(
         notes.push(format!("the rows include {lines}, because the file has one column; use --skip-empty to skip them"));
     }
     let (keys, mark) = (Keys::default(), Mark::Point);
-    Ok((Checked { table, keys, mark, rows, blank, header, first, notes }, columns))
+    Ok((Checked { table, keys, mark, rows, blank, header, first, notes }, found))
+}
+
+impl Found {
+    /// Records the values of a row, and checks that they fit their columns.
+    fn note(&mut self, job: &Job, table: &mut Table, record: &Record) -> Result<(), FileError> {
+        self.columns.resize_with(table.columns.len(), ColumnStats::default);
+        self.dates.resize_with(table.columns.len(), DateStats::default);
+        for (index, value) in &record.cells {
+            let column = &mut table.columns[*index];
+            column.is_imported = true;
+
+            let found = &mut self.columns[*index];
+            let may_be_invalid = if column.kind == Kind::Date {
+                !column.dates.note(&mut self.dates[*index], value, record.line)
+            } else if let Some((_, number)) = record.rounded.iter().find(|(it, _)| it == index) {
+                found.note_rounded(number, record.line);
+                false
+            } else {
+                // A string for a numeric column is read as a number in every format.
+                found.note(value, record.line, job.form.is_typed() && !column.is_numeric());
+                column.kind == Kind::Truth || column.is_numeric() && found.strings.count > 0
+            };
+            if !may_be_invalid || job.rows.rejects.is_some() {
+                continue;
+            }
+
+            // The decimal separator is not known yet, so try both.
+            let read = |mark| column.value(value.clone(), mark, job.rows.mixed);
+            if let Err(reason) = read(Mark::Point)
+                && read(Mark::Comma).is_err()
+            {
+                return Err(FileError::line(record.line, reason));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Whether a column's values are read as numbers.

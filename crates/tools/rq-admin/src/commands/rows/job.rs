@@ -1,4 +1,4 @@
-//! The settings of one import, and the error messages that its steps share.
+//! The settings of one import, and the messages that its steps share.
 
 use std::io;
 
@@ -9,7 +9,10 @@ use rq_terminal::{
     progress::ProgressMode,
 };
 
-use crate::cli;
+use crate::{
+    cli::{self, Existing},
+    counted,
+};
 
 /// A file to import, with its format and options.
 #[derive(Clone, Debug)]
@@ -36,4 +39,29 @@ pub(super) fn failure(name: &str, wrong: &FileError) -> Failure {
 /// Reports that the file cannot be imported as requested, before anything changed.
 pub(super) fn invalid(reason: &str) -> Failure {
     Failure::new(Exit::Invalid, format!("{reason}. Nothing was changed"))
+}
+
+/// Describes the rows that were inserted.
+pub(super) fn inserted(count: u64, table: &str, existing: Option<Existing>) -> String {
+    let how = if existing == Some(Existing::Update) { "or updated in" } else { "into" };
+    format!("{} inserted {how} table {table}", counted(count, "row"))
+}
+
+/// Describes the rows that were not inserted because the table skipped them, or because they have no value.
+pub(super) fn omitted(skipped: u64, blank: u64, existing: Option<Existing>) -> String {
+    let mut text = String::new();
+    if skipped > 0 {
+        let skipped = counted(skipped, "other row");
+        text.push_str(&match existing {
+            Some(_) => format!("; {skipped} already existed"),
+            None => format!("; the table's ON CONFLICT clause or trigger skipped {skipped}"),
+        });
+    }
+    if blank > 0 {
+        let blank = counted(blank, "row");
+        text.push_str(&format!(
+            "; skipped {blank} without any value, which --keep-empty would insert"
+        ));
+    }
+    text
 }

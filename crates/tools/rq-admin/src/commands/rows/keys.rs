@@ -1,13 +1,16 @@
 //! `--existing`: finds a table's unique keys, and builds the SQL that skips or updates existing rows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rq_api::results::Cell;
-use rq_client::{Client, Statement, Value};
-use rq_sql::{quote_identifier, token::tokens};
+use rq_client::{Statement, Value};
+use rq_sql::{
+    quote_identifier,
+    token::{TokenKind, tokens},
+};
 use rq_terminal::failure::{Exit, Failure};
 
-use super::table::{Table, query_about};
+use super::table::Table;
 use crate::cli::Existing;
 
 /// The name under which the primary key is listed.
@@ -20,46 +23,63 @@ pub(super) struct Keys {
     keys: BTreeMap<String, Vec<String>>,
     /// The columns that are NOT NULL and have no default.
     required: Vec<String>,
+    /// The keys that can let equal rows pass: indexes with a WHERE clause or an expression.
+    partial: BTreeSet<String>,
+    /// The column that gets a new row ID in place of NULL.
+    rowid: Option<String>,
+    /// The default of each column that has one, as SQL.
+    defaults: BTreeMap<String, String>,
 }
 
 impl Keys {
-    /// Queries the keys and required columns of a table.
-    pub(super) async fn find(client: &Client, table: &Table) -> Result<Self, Failure> {
-        let sql = "SELECT '', name, NULL FROM pragma_table_info(?1) WHERE pk UNION ALL \
-                   SELECT NULL, name, NULL FROM pragma_table_info(?1) WHERE \"notnull\" AND NOT pk AND dflt_value IS NULL UNION ALL \
-                   SELECT l.name, i.name, (SELECT substr(sql, instr(sql, '(')) FROM sqlite_schema WHERE name = l.name) \
+    /// The query for the keys and the columns of a table. The first value of a row says what it describes.
+    pub(super) fn query(table: &str) -> Statement {
+        let sql = "SELECT 'key', '', name, 0 FROM pragma_table_info(?1) WHERE pk UNION ALL \
+                   SELECT 'rowid', '', name, 0 FROM pragma_table_info(?1) \
+                   WHERE pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk') UNION ALL \
+                   SELECT 'required', '', name, 0 FROM pragma_table_info(?1) WHERE \"notnull\" AND NOT pk AND dflt_value IS NULL UNION ALL \
+                   SELECT 'default', name, dflt_value, 0 FROM pragma_table_info(?1) WHERE dflt_value IS NOT NULL UNION ALL \
+                   SELECT iif(i.name IS NULL, 'expression', 'key'), l.name, \
+                   coalesce(i.name, (SELECT substr(sql, instr(sql, '(')) FROM sqlite_schema WHERE name = l.name)), \
+                   l.partial OR i.name IS NULL \
                    FROM pragma_index_list(?1) l, pragma_index_info(l.name) i WHERE l.\"unique\"";
+        Statement::with(sql, [Value::text(table)])
+    }
+
+    /// Describes the keys of a table, given the rows of [`Self::query`].
+    pub(super) fn new(table: &Table, rows: Vec<Vec<Cell>>) -> Self {
         let mut found = Self::default();
-        for row in query_about(client, sql, &table.name).await? {
-            match <[Cell; 3]>::try_from(row) {
-                Ok([Cell::Null, Cell::Text(column), _]) => found.required.push(column),
-                Ok([Cell::Text(key), Cell::Text(column), _]) => {
-                    found.keys.entry(key).or_default().push(column);
-                }
-                Ok([Cell::Text(key), _, Cell::Text(sql)]) => {
-                    let words = tokens(&sql).take_while(|token| !token.is_word("where"));
+        for row in rows {
+            let Ok([Cell::Text(what), Cell::Text(name), Cell::Text(text), is_partial]) =
+                <[Cell; 4]>::try_from(row)
+            else {
+                continue;
+            };
+            if matches!(is_partial, Cell::Integer(1)) {
+                found.partial.insert(name.clone());
+            }
+            match what.as_str() {
+                "key" => found.keys.entry(name).or_default().push(text),
+                "rowid" => found.rowid = Some(text),
+                "required" => found.required.push(text),
+                "default" => drop(found.defaults.insert(name, text)),
+                _ => {
+                    let words = tokens(&text).take_while(|token| !token.is_word("where"));
                     let named = words.filter_map(|token| table.position(&token.name()?));
                     let named = named.map(|column| table.columns[column].name.clone());
-                    found.keys.entry(key).or_default().extend(named);
+                    found.keys.entry(name).or_default().extend(named);
                 }
-                _ => {}
             }
         }
         found.keys.retain(|_, columns| !columns.is_empty());
-        Ok(found)
+        found
     }
 
     /// Rejects a file that contains no complete key, since all its rows would be inserted as duplicates.
-    pub(super) fn expect_one(
-        &self,
-        table: &Table,
-        first_rows: &[Vec<(usize, Value)>],
-    ) -> Result<(), Failure> {
-        let is_given = |name: &String| {
-            let mut cells = first_rows.iter().flatten();
-            cells.any(|(column, _)| table.columns[*column].name == *name)
-        };
-        if first_rows.is_empty() || self.keys.values().any(|columns| columns.iter().all(is_given)) {
+    pub(super) fn expect_one(&self, table: &Table) -> Result<(), Failure> {
+        let is_given =
+            |name: &String| table.columns.iter().any(|it| it.is_imported && it.name == *name);
+        if self.keys.values().any(|columns| columns.iter().all(is_given)) {
             return Ok(());
         }
         let name = &table.name;
@@ -72,6 +92,54 @@ impl Keys {
         let message =
             format!("{reason}, so --existing cannot match existing rows. Nothing was changed");
         Err(Failure::new(Exit::Invalid, message))
+    }
+
+    /// Whether the table could accept this row twice, because the row has NULL in every key. NULL equals nothing there.
+    fn admits_twice(&self, table: &Table, cells: &[(usize, Value)]) -> bool {
+        let has_value = |name: &String| {
+            cells
+                .iter()
+                .any(|(it, value)| table.columns[*it].name == *name && *value != Value::Null)
+        };
+        let mut complete = self.keys.iter().filter(|(name, _)| !self.partial.contains(*name));
+        !self.keys.is_empty() && !complete.any(|(_, columns)| columns.iter().all(has_value))
+    }
+
+    /// The condition that the table has no row that equals this one in all imported columns. `values` are the row's
+    /// columns and their SQL expressions.
+    fn absence(&self, table: &Table, values: &[(&str, String)]) -> String {
+        let mut tests = vec!["1".to_owned()];
+        for column in table.columns.iter().filter(|column| column.is_imported) {
+            let given = values.iter().find(|(name, _)| *name == column.name);
+            let Some(value) =
+                given.map(|(_, value)| value.as_str()).or_else(|| self.default_of(&column.name))
+            else {
+                continue;
+            };
+            let name = quote_identifier(&column.name);
+            if self.rowid.as_ref() == Some(&column.name) {
+                tests.push(format!("({value} IS NULL OR {name} = {value})"));
+                continue;
+            }
+            // An index is used only with the column's own collation, which may ignore differences.
+            if self.keys.values().any(|key| key.contains(&column.name)) {
+                tests.push(format!("{name} IS {value}"));
+            }
+            tests.push(format!("{name} IS {value} COLLATE BINARY"));
+        }
+        let name = quote_identifier(&table.name);
+        format!("NOT EXISTS (SELECT 1 FROM {name} WHERE {})", conjunction(&tests))
+    }
+
+    /// What a column gets if a row omits it, or `None` if that is not a constant.
+    fn default_of(&self, column: &str) -> Option<&str> {
+        let default = self.defaults.get(column).map_or("NULL", String::as_str);
+        let is_constant = tokens(default).all(|token| match token.kind {
+            TokenKind::Word => ["null", "true", "false"].iter().any(|word| token.is_word(word)),
+            TokenKind::String | TokenKind::Number | TokenKind::Blob => true,
+            _ => token.text == "-",
+        });
+        is_constant.then_some(default)
     }
 
     /// Whether the table has required columns, so that [`Self::kept`] may return some.
@@ -128,12 +196,13 @@ impl Table {
         if cells.is_empty() {
             return Statement::new(format!("INSERT INTO {table} DEFAULT VALUES"));
         }
+        let needs_search = keys.admits_twice(self, &cells);
+        let is_numbered = needs_search || keys.has_required();
         let mut columns = Vec::with_capacity(cells.len());
         let mut values = Vec::with_capacity(cells.len());
         for (column, value) in cells {
-            // Parameters need numbers only if `Keys::kept` refers to them.
-            let mark =
-                if keys.has_required() { format!("?{}", values.len() + 1) } else { "?".to_owned() };
+            // Parameters need numbers only if a subquery refers to them.
+            let mark = if is_numbered { format!("?{}", values.len() + 1) } else { "?".to_owned() };
             let (mark, value) = match value {
                 // The server would mistake a string that starts like this for a BLOB literal.
                 Value::Text(text)
@@ -154,12 +223,20 @@ impl Table {
             columns.push((self.columns[column].name.as_str(), mark));
             values.push(value);
         }
+        let absence = needs_search.then(|| keys.absence(self, &columns));
         columns.extend(keys.kept(&self.name, &columns));
         let (names, marks): (Vec<_>, Vec<_>) =
             columns.into_iter().map(|(name, mark)| (quote_identifier(name), mark)).unzip();
-        Statement::with(
-            format!("INSERT INTO {table} ({}) VALUES ({})", names.join(","), marks.join(",")),
-            values,
-        )
+        let source = match absence {
+            Some(absence) => format!("SELECT {} WHERE {absence}", marks.join(",")),
+            None => format!("VALUES ({})", marks.join(",")),
+        };
+        Statement::with(format!("INSERT INTO {table} ({}) {source}", names.join(",")), values)
     }
+}
+
+/// Joins conditions with AND. They are grouped, because SQLite limits the depth of an expression to 1000.
+fn conjunction(tests: &[String]) -> String {
+    let groups: Vec<_> = tests.chunks(100).map(|it| format!("({})", it.join(" AND "))).collect();
+    groups.join(" AND ")
 }

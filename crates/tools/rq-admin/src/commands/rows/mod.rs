@@ -2,16 +2,19 @@
 //!
 //! The file is read twice. `check` validates it and infers its column types, so that an invalid or ambiguous file
 //! changes nothing. `send` then inserts the rows in batches. Both read through `walk`, which maps each value to a
-//! column of the `table`. `rejects` records the rejected rows.
+//! column of the `table`. `rejects` records the rejected rows. Within a transaction of the shell, `plan` returns the
+//! statements instead.
 //!
 //! Values are stored as the file has them, or `notes` says what was decided from their `stats`, and how to override it.
 
 mod check;
+mod dates;
 mod header;
 mod job;
 mod keys;
 mod lists;
 mod notes;
+mod plan;
 mod preview;
 mod ragged;
 mod rejects;
@@ -27,25 +30,28 @@ use std::{
     pin::pin,
 };
 
-use rq_client::Client;
+use rq_api::{params::Params, results::Cell};
+use rq_client::Statement;
 use rq_rows::{FileError, FileFormat, FormatOptions};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, stopped},
     report::Format,
+    results::first_rows,
 };
 use serde_json::json;
 
+pub use self::plan::Plan;
 use self::{
     check::Checked,
-    job::{Job, failure, unreadable},
+    job::{Job, failure, inserted, invalid, omitted, unreadable},
     keys::Keys,
     rejects::Rejects,
     send::Sender,
     table::Table,
 };
 use super::restore::replication::wait_for_replication;
-use crate::{Context, Location, backup::spool, cli, counted};
+use crate::{Context, Location, backup::spool, cli};
 
 /// How many bytes are read to detect a file's format.
 const HEAD_BYTES: u64 = 64 << 10;
@@ -72,19 +78,14 @@ pub async fn load(
     let client = context.without_default_timeout(&context.client()?);
     client.prefer_ready_host().await;
     let rejects = rows.rejects.as_deref().map(Rejects::new).transpose()?;
-    let (job, file, checked) = prepare(context, &client, path, table, rows).await?;
-    let table = &checked.table;
-    if context.global.dry_run {
-        context.print(&preview::report(&checked, rows.existing.is_some()))?;
-        return context.end_dry_run(table.is_new || checked.rows > 0);
+    let mut schema = Vec::new();
+    for query in schema_queries(table, rows) {
+        schema.push(first_rows(client.query(&[query], &Params::default()).await?)?);
     }
-    if table.is_new && !rows.create {
-        let message = format!(
-            "table {} does not exist; --create would create it with: {}",
-            table.name,
-            table.creation()
-        );
-        return Err(Failure::new(Exit::NotFound, message));
+    let (job, file, checked) = prepare(context, path, table, rows, schema).await?;
+    let table = &checked.table;
+    if is_previewed(context, &checked, rows)? {
+        return Ok(());
     }
     let (creation, notes) = (table.is_new.then(|| table.creation()), checked.notes.clone());
     let say = |text: String| {
@@ -100,14 +101,15 @@ pub async fn load(
     }
     let (name, is_new, blank, mark) =
         (table.name.clone(), table.is_new, checked.blank, checked.mark);
+    let is_view = table.is_view;
     let mut sender = Sender::new(&client, &job, rejects);
     // An existing table's notes follow the result, or precede the error.
     let later = if is_new { String::new() } else { preview::listed(&notes) };
     interruption::set_remainder("some rows may have been inserted");
     sender.run(file, checked, pin!(stopped())).await.inspect_err(|_| say(later.clone()))?;
-    let (done, skipped, refused) = (sender.done - sender.skipped, sender.skipped, sender.refused);
-    let how = if rows.existing == Some(cli::Existing::Update) { "or updated in" } else { "into" };
-    let mut text = format!("{} inserted {how} table {name}", counted(done, "row"));
+    let skipped = if is_view { 0 } else { sender.skipped };
+    let (done, refused) = (sender.done - skipped, sender.refused);
+    let mut text = inserted(done, &name, rows.existing);
     let mut data = json!({ "table": name, "rows": done, "skipped": skipped, "refused": refused, "empty": blank, "created": is_new, "create": creation, "notes": notes });
     // In the shell, do not wait for all nodes, just as an INSERT does not.
     if !context.is_in_shell() {
@@ -119,7 +121,7 @@ pub async fn load(
         data["nodes"] = json!(spread.have);
         data["silent"] = json!(spread.silent);
     }
-    text.push_str(&omitted(skipped, blank));
+    text.push_str(&omitted(skipped, blank, rows.existing));
     context.done(&text, &name, data)?;
     say(later);
     if done > 0 && !is_new {
@@ -131,44 +133,80 @@ pub async fn load(
     }
 }
 
-/// Describes the rows that were not inserted because they exist, or have no value.
-fn omitted(existing: u64, blank: u64) -> String {
-    let mut text = String::new();
-    if existing > 0 {
-        text.push_str(&format!("; {} already existed", counted(existing, "other row")));
-    }
-    if blank > 0 {
-        let blank = counted(blank, "row");
-        text.push_str(&format!(
-            "; skipped {blank} without any value, which --keep-empty would insert"
-        ));
-    }
-    text
+/// The queries about the target table whose results [`plan`] needs.
+pub fn schema_queries(table: &str, rows: &cli::Rows) -> Vec<Statement> {
+    let mut queries = vec![Table::query(table)];
+    queries.extend(rows.existing.map(|_| Keys::query(table)));
+    queries
 }
 
-/// The read-only phase: opens the file, queries the table's columns, and validates the file against them.
-async fn prepare(
+/// Checks a file, and returns the statements that import it, or `None` after a dry run. `schema` has the rows of each
+/// of the [`schema_queries`].
+#[crate::boxed(?Send)]
+pub async fn plan(
     context: &Context,
-    client: &Client,
     path: &Location,
     table: &str,
     rows: &cli::Rows,
+    schema: Vec<Vec<Vec<Cell>>>,
+) -> Result<Option<Plan>, Failure> {
+    interruption::set_remainder("nothing was changed");
+    let (job, file, checked) = prepare(context, path, table, rows, schema).await?;
+    if is_previewed(context, &checked, rows)? {
+        return Ok(None);
+    }
+    spool::in_thread(move |_| Plan::new(&job, &file, &checked).map(Some)).await?
+}
+
+/// Prints the preview of a dry run, and returns whether it is one. Otherwise checks that a missing table may be created.
+fn is_previewed(context: &Context, checked: &Checked, rows: &cli::Rows) -> Result<bool, Failure> {
+    let table = &checked.table;
+    if context.global.dry_run {
+        context.print(&preview::report(checked, rows.existing.is_some()))?;
+        return context.end_dry_run(table.is_new || checked.rows > 0).map(|()| true);
+    }
+    if table.is_new && !rows.create {
+        let message = format!(
+            "table {} does not exist; --create would create it with: {}",
+            table.name,
+            table.creation()
+        );
+        return Err(Failure::new(Exit::NotFound, message));
+    }
+    Ok(false)
+}
+
+/// The read-only phase: opens the file, and validates it against the table's columns.
+async fn prepare(
+    context: &Context,
+    path: &Location,
+    table: &str,
+    rows: &cli::Rows,
+    schema: Vec<Vec<Vec<Cell>>>,
 ) -> Result<(Job, File, Checked), Failure> {
     let mut file = spool::open(&context.locate(path), context.progress()).await?;
     let name = rows.source_name.clone().unwrap_or_else(|| path.input_name());
-    let table = Table::find(client, table).await?;
-    let keys = match rows.existing {
-        Some(_) => Some(Keys::find(client, &table).await?),
-        None => None,
-    };
+    let mut schema = schema.into_iter();
+    let table = Table::new(table, schema.next().unwrap_or_default());
+    let keys = schema.next().map(|found| Keys::new(&table, found));
     let (is_quiet, progress) = (context.global.quiet, context.progress());
-    let (path, rows, pragmas) = (path.clone(), rows.clone(), context.pragmas.clone());
+    let (path, mut rows, pragmas) = (path.clone(), rows.clone(), context.pragmas.clone());
     let checked = spool::in_thread(move |is_wanted| {
         let form = form(&path, &mut file, &rows, &table).map_err(|wrong| failure(&name, &wrong))?;
+        if rows.leading_lines.is_some() {
+            if form.format == rq_rows::Format::Ndjson {
+                return Err(invalid(
+                    "--skip counts the lines of CSV or TSV; for JSON, use --skip-rows",
+                ));
+            }
+            rows.no_header |= !table.is_new;
+        }
         let job = Job { name, form, rows, pragmas, is_quiet, progress };
         let mut checked = check::check(&job, &file, table, is_wanted)?;
         if let Some(keys) = keys {
-            keys.expect_one(&checked.table, &checked.first)?;
+            if checked.rows > 0 {
+                keys.expect_one(&checked.table)?;
+            }
             checked.keys = keys;
         }
         Ok((job, file, checked))
@@ -189,6 +227,7 @@ fn form(
     let told = FormatOptions {
         format: rows.format.map(Into::into),
         separator: rows.separator,
+        likely_separator: rows.likely_separator,
         encoding: rows.encoding,
         null: rows.null.clone(),
         json_key: rows.json_key.clone(),

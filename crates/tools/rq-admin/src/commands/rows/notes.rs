@@ -1,11 +1,13 @@
 //! Describes what was decided about each column's values, and how to override it.
 
+use rq_client::Value;
 use rq_rows::{
     Format,
     number::{self, Mark},
 };
 
 use super::{
+    dates::DateStats,
     job::Job,
     stats::{ColumnStats, Tally},
     table::{Column, Kind, Origin},
@@ -37,6 +39,24 @@ pub(super) fn about(job: &Job, column: &Column, found: &ColumnStats, mark: Mark)
     notes.into_iter().flatten().map(|note| format!("{}: {note}", column.name)).collect()
 }
 
+/// Returns the note about a column whose dates are stored in another spelling.
+pub(super) fn about_dates(column: &Column, found: &DateStats) -> Option<String> {
+    if !column.dates.formats.is_empty() {
+        return None;
+    }
+    let first = found.converted.any()?;
+    let Ok(Value::Text(date)) = column.dates.convert(Value::text(&*first.text)) else {
+        return None;
+    };
+    Some(format!(
+        "{}: read as dates ({:?} in line {} is {}); use --date-format keep to keep the text",
+        column.name,
+        first.text,
+        first.line,
+        String::from_utf8_lossy(&date)
+    ))
+}
+
 /// A column, with what was found in it.
 struct Subject<'a> {
     job: &'a Job,
@@ -61,6 +81,7 @@ impl Subject<'_> {
                 "no type, so that its values keep their different types; use {} to convert them",
                 self.flag("TYPE")
             ),
+            "TEXT" if found.oversized.count > 0 => self.long_number()?,
             "REAL" if found.integers > 0 => {
                 format!("REAL, also for its integers; use {} to keep them", self.flag("ANY"))
             }
@@ -116,6 +137,8 @@ impl Subject<'_> {
             found.only[self.mark.other() as usize].any().filter(|_| !found.has_addresses())
         {
             format!("{}, which is not a number with a decimal {}", has(first), self.mark.name())
+        } else if found.oversized.count > 0 {
+            return self.long_number();
         } else if found.has_exponent_codes() {
             format!(
                 "{}, which may be a code; use {} if it is a number",
@@ -131,6 +154,16 @@ impl Subject<'_> {
             format!("{others}; use {numeric} to store numbers")
         };
         Some(format!("TEXT, because {reason}"))
+    }
+
+    /// Explains that a new column is TEXT because of a number with many digits.
+    fn long_number(&self) -> Option<String> {
+        let first = self.found.oversized.any()?;
+        Some(format!(
+            "TEXT, because {}, which a REAL would round; use {} to store numbers",
+            has(first),
+            self.flag("REAL")
+        ))
     }
 
     /// Explains how the numbers of a new column are read.
@@ -176,12 +209,6 @@ impl Subject<'_> {
     /// Reports the strings that a query would not treat as the truth values that they seem to be.
     fn truths(&self) -> Option<String> {
         let Self { found, column, .. } = self;
-        if column.kind == Kind::Truth {
-            return Some(format!(
-                "{}, which is stored as text, so SQL treats it as false; write true, false, t, f, 1 or 0",
-                has(found.non_truths.any()?)
-            ));
-        }
         let first = found.truth_letters.any().filter(|letters| letters.count == found.values)?;
         (column.origin == Origin::Inferred && !self.job.form.is_typed()).then(|| {
             format!("TEXT, because {}; use {} to store 1 and 0", has(first), self.flag("BOOLEAN"))
@@ -212,13 +239,12 @@ impl Subject<'_> {
         let first = match Kind::of(&self.column.type_name) {
             Kind::Real => self.found.rounded.any(),
             Kind::Numeric => self.found.oversized.any(),
-            Kind::Plain | Kind::Truth | Kind::Any => None,
+            Kind::Plain | Kind::Truth | Kind::Date | Kind::Any => None,
         }?;
-        let advice = match self.column.origin {
-            Origin::Inferred => format!("use {} to keep all digits", self.flag("TEXT")),
-            Origin::Declared | Origin::Chosen => "only a TEXT column keeps all digits".to_owned(),
-        };
-        Some(format!("{} in line {} is rounded; {advice}", first.text, first.line))
+        Some(format!(
+            "{} in line {} is rounded; only a TEXT column keeps all digits",
+            first.text, first.line
+        ))
     }
 
     /// Reports zeros that a number does not keep, unless the user chose a numeric type.
@@ -240,7 +266,7 @@ impl Subject<'_> {
     /// Reports a prefix that is stored, although it may not belong to the values.
     fn kept_prefix(&self) -> Option<String> {
         let found = self.found;
-        if self.job.form.is_typed() || self.column.is_numeric() {
+        if self.job.form.is_typed() || self.column.rejects_text() {
             return None;
         }
         if found.spaced > 1 && found.spaced == found.values && !self.job.rows.keep_spaces {

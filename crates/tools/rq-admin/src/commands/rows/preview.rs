@@ -71,9 +71,9 @@ fn stored(column: &Column, value: Value) -> Value {
     let text = text.trim();
     let real = text.parse::<f64>().ok().filter(|_| text.ends_with(|c: char| c.is_ascii_digit()));
     match (text.parse::<i64>(), real) {
-        (Ok(integer), _) if column.kind == Kind::Numeric => Value::Integer(integer),
+        (Ok(integer), _) if column.kind != Kind::Real => Value::Integer(integer),
         (_, Some(real))
-            if column.kind == Kind::Numeric && real.fract() == 0.0 && real.abs() < 1e15 =>
+            if column.kind != Kind::Real && real.fract() == 0.0 && real.abs() < 1e15 =>
         {
             format!("{real:.0}").parse().map_or(Value::Real(real), Value::Integer)
         }

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_rows::{FileFormat, Format, number::Mark};
+use rq_rows::{FileFormat, Format, exact, number::Mark};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::Value;
 
@@ -87,7 +87,8 @@ impl Rejects {
             Format::Ndjson => match text.trim_start().strip_prefix('{') {
                 Some(rest) => {
                     let comma = if rest.trim_start().starts_with('}') { "" } else { "," };
-                    writeln!(row, "{{\"{REASON}\":{}{comma}{rest}", Value::from(plain))
+                    let start = if form.is_exact { exact::OBJECT_START } else { "{" };
+                    writeln!(row, "{start}\"{REASON}\":{}{comma}{rest}", Value::from(plain))
                 }
                 None => writeln!(row, "{text}"),
             },

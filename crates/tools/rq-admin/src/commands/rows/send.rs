@@ -86,7 +86,7 @@ pub(super) struct Sender<'a> {
     header: String,
     /// How many of the file's rows are in the table so far.
     pub(super) done: u64,
-    /// How many of those already existed, and were left unchanged.
+    /// How many of those changed nothing, because they already existed or the table ignored them.
     pub(super) skipped: u64,
     /// How many rows were rejected.
     pub(super) refused: u64,
@@ -199,7 +199,7 @@ impl<'a> Sender<'a> {
                         done += 1;
                         let is_skipped =
                             matches!(result, StatementResult::Done { rows_affected: 0, .. });
-                        self.skipped += u64::from(is_skipped && self.job.rows.existing.is_some());
+                        self.skipped += u64::from(is_skipped);
                         continue;
                     }
                     None => {
@@ -297,7 +297,7 @@ fn read(
     let skipped = usize::try_from(job.rows.skip_rows).unwrap_or(usize::MAX);
     for record in walk.skip(skipped) {
         let (line, text, statement) = match record {
-            Ok(Record { line, text, cells }) => (line, text, statement(job, checked, cells)),
+            Ok(Record { line, text, cells, .. }) => (line, text, statement(job, checked, cells)),
             Err(FileError { line, text: Some(text), column, reason }) => {
                 let column = column.map_or_else(String::new, |column| format!("column {column}: "));
                 (line, text, Err(format!("{column}{reason}")))
@@ -326,7 +326,7 @@ fn read(
 }
 
 /// Returns the statement that inserts a row.
-fn statement(
+pub(super) fn statement(
     job: &Job,
     checked: &Checked,
     mut cells: Vec<(usize, Value)>,

@@ -14,8 +14,8 @@ use super::lists::Commas;
 /// The longest integer that a new table stores as a number. Longer ones are usually card or account numbers.
 const DIGITS_MAX: usize = 18;
 
-/// The number of digits that a REAL always keeps, and the number that identifies any REAL.
-const REAL_DIGITS: (usize, usize) = (15, 17);
+/// The number of digits that a REAL always keeps.
+const REAL_DIGITS: usize = 15;
 
 /// How many characters of a value are kept for messages.
 const SAMPLE_CHARACTERS: usize = 40;
@@ -116,9 +116,8 @@ pub(super) struct ColumnStats {
     pub(super) byte_arrays: usize,
     /// Strings that look like escaped formulas.
     pub(super) escaped: Tally,
-    /// PostgreSQL's `t` and `f`, and the strings that are no truth value at all.
+    /// PostgreSQL's `t` and `f`.
     pub(super) truth_letters: Tally,
-    pub(super) non_truths: Tally,
     /// Strings in PostgreSQL's notation for bytes.
     pub(super) postgres_bytes: Tally,
 }
@@ -148,14 +147,20 @@ impl ColumnStats {
         self.values += 1;
     }
 
+    /// Records a JSON number that a REAL would round.
+    pub(super) fn note_rounded(&mut self, number: &str, line: usize) {
+        self.values += 1;
+        self.numbers += 1;
+        self.has_real = [true; 2];
+        self.note_digits(number, line);
+    }
+
     fn note_string(&mut self, text: &str, line: usize) {
         self.strings.add(text, line);
         if exact::is_escaped(text) {
             self.escaped.add(text, line);
         }
-        if truth(text).is_none() {
-            self.non_truths.add(text, line);
-        } else if text.len() == 1 {
+        if text.len() == 1 && truth(text).is_some() {
             self.truth_letters.add(text, line);
         }
         if postgres_bytes(text.as_bytes()).is_some() {
@@ -230,15 +235,14 @@ impl ColumnStats {
         let unsigned = number.trim_start_matches(['-', '+', '0']);
         let is_integer = !unsigned.contains(['.', 'e', 'E']);
         self.integers += usize::from(is_integer);
-        if unsigned.len() <= REAL_DIGITS.0 {
+        if is_integer && unsigned.len() <= REAL_DIGITS {
             return;
         }
         let is_rounded = if is_integer {
             self.long_integers.add(number, line);
             !unsigned.parse().is_ok_and(|real: f64| format!("{real:.0}") == unsigned)
         } else {
-            let mantissa = unsigned.split(['e', 'E']).next().unwrap_or_default().replace('.', "");
-            mantissa.trim_matches('0').len() > REAL_DIGITS.1
+            number::is_rounded(number)
         };
         if is_rounded {
             self.rounded.add(number, line);
@@ -275,7 +279,10 @@ impl ColumnStats {
             || form.is_exact && has_real && self.integers > 0
         {
             ""
-        } else if self.has_text() || self.only[mark.other() as usize].count > 0 || self.numbers == 0
+        } else if self.has_text()
+            || self.only[mark.other() as usize].count > 0
+            || self.numbers == 0
+            || self.oversized.count > 0
         {
             "TEXT"
         } else if !has_real {
@@ -303,8 +310,8 @@ pub(super) fn postgres_bytes(text: &[u8]) -> Option<Vec<u8>> {
 /// that way, such as 1e16; hexadecimal codes often look like it.
 fn is_bare_exponent(number: &str) -> bool {
     number.split_once(['e', 'E']).is_some_and(|(mantissa, exponent)| {
-        let is_printed = mantissa.len() == 1
-            && exponent.parse().is_ok_and(|power: usize| power >= REAL_DIGITS.0);
+        let is_printed =
+            mantissa.len() == 1 && exponent.parse().is_ok_and(|power: usize| power >= REAL_DIGITS);
         !is_printed && mantissa.bytes().chain(exponent.bytes()).all(|byte| byte.is_ascii_digit())
     })
 }

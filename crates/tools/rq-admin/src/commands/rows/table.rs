@@ -1,17 +1,21 @@
 //! The target table: its columns, and how values from the file are converted for them.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use rq_api::{params::Params, results::Cell};
-use rq_client::{Client, Statement, Value};
+use rq_api::results::Cell;
+use rq_client::{Statement, Value};
 use rq_rows::{
-    FileFormat, exact,
+    FileFormat,
+    date::DateFormat,
+    exact,
     number::{self, Mark},
 };
 use rq_sql::quote_identifier;
-use rq_terminal::{failure::Failure, results::first_rows};
 
-use super::stats::{postgres_bytes, truth};
-use crate::cli::ColumnType;
+use super::{
+    dates::Dates,
+    stats::{postgres_bytes, truth},
+};
+use crate::cli::{self, ColumnType};
 
 /// The column of a rejects file that holds the reason. It is never inserted.
 pub(super) const REASON: &str = "_rejected";
@@ -21,6 +25,18 @@ const ANY: &str = "ANY";
 
 /// The length up to which a real number is sent as text. SQLite's own conversion may miss the last bit of longer ones.
 const SHORT_REAL_BYTES: usize = 15;
+
+/// The words that make a declared type that of a date or time.
+const DATE_TYPES: [&str; 8] = [
+    "DATE",
+    "TIME",
+    "TIMETZ",
+    "DATETIME",
+    "DATETIMEOFFSET",
+    "SMALLDATETIME",
+    "TIMESTAMP",
+    "TIMESTAMPTZ",
+];
 
 /// How values are converted for a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +49,8 @@ pub(super) enum Kind {
     Real,
     /// `true` and `false`, and PostgreSQL's `t` and `f`, become 1 and 0, in any case.
     Truth,
+    /// Dates and times get a spelling that SQLite reads.
+    Date,
     /// Strings that are numbers in JSON's notation become numbers.
     Any,
 }
@@ -52,6 +70,8 @@ impl Kind {
             Self::Numeric
         } else if has(&["BOOL"]) {
             Self::Truth
+        } else if upper.split(|c: char| !c.is_alphabetic()).any(|it| DATE_TYPES.contains(&it)) {
+            Self::Date
         } else {
             Self::Plain
         }
@@ -81,6 +101,9 @@ pub(super) struct Column {
     holds_blobs: bool,
     /// Whether PostgreSQL's notation for bytes, such as `\x00ff`, becomes a BLOB.
     pub(super) decodes_bytes: bool,
+    pub(super) dates: Dates,
+    /// Whether a row of the file has a value for it, even NULL.
+    pub(super) is_imported: bool,
 }
 
 /// The table that rows are inserted into.
@@ -93,11 +116,15 @@ pub(super) struct Table {
     pub(super) computed: Vec<String>,
     /// Whether the table does not exist yet. Its columns are then taken from the file.
     pub(super) is_new: bool,
+    /// Whether it is a view. Its triggers insert the rows, which SQLite does not count.
+    pub(super) is_view: bool,
     /// JSON keys that differ from another only in case, and the columns that they get instead.
     pub(super) aliases: Vec<(String, usize)>,
     /// The types that `--type` gives to columns, and whether the file tells strings from numbers.
     types: Vec<ColumnType>,
     is_typed: bool,
+    /// The values of `--date-format`, or `None` if dates are not converted.
+    date_formats: Option<Vec<DateFormat>>,
 }
 
 impl Column {
@@ -112,6 +139,8 @@ impl Column {
             origin,
             holds_blobs,
             decodes_bytes: holds_blobs,
+            dates: Dates::default(),
+            is_imported: false,
         }
     }
 
@@ -129,6 +158,28 @@ impl Column {
     /// Whether its values must be numbers.
     pub(super) fn is_numeric(&self) -> bool {
         matches!(self.kind, Kind::Numeric | Kind::Real)
+    }
+
+    /// Whether it rejects most strings, so that a blank one or a marker can only mean NULL.
+    pub(super) fn rejects_text(&self) -> bool {
+        !matches!(self.kind, Kind::Plain | Kind::Any)
+    }
+
+    /// Whether a JSON number that a REAL would round is stored as text.
+    pub(super) fn keeps_digits(&self) -> bool {
+        let upper = self.type_name.to_uppercase();
+        let is_text = ["CHAR", "CLOB", "TEXT"].iter().any(|part| upper.contains(part));
+        self.origin == Origin::Inferred || is_text && self.kind == Kind::Plain
+    }
+
+    /// Sets how it reads dates, if it is a date or time column.
+    fn with_dates(mut self, formats: Option<&Vec<DateFormat>>) -> Self {
+        match formats {
+            Some(formats) => self.dates.formats.clone_from(formats),
+            None if self.kind == Kind::Date => self.kind = Kind::Plain,
+            None => {}
+        }
+        self
     }
 
     /// Returns the value to send for a number in SQL notation. As text, it is converted by the column's affinity, which a
@@ -162,7 +213,22 @@ impl Column {
 
     /// Converts a value for sending: numbers are normalized to SQL syntax.
     pub(super) fn value(&self, value: Value, mark: Mark, is_mixed: bool) -> Result<Value, String> {
-        let Value::Text(bytes) = &value else { return Ok(value) };
+        let is_blank = matches!(&value, Value::Text(text) if text.trim_ascii().is_empty());
+        if is_blank && self.rejects_text() {
+            return Ok(Value::Null);
+        }
+        if self.kind == Kind::Date {
+            return self.dates.convert(value).or_else(|value| self.unreadable(value, is_mixed));
+        }
+
+        let bytes = match &value {
+            Value::Text(bytes) => bytes,
+            // The column's affinity might print fewer digits.
+            Value::Real(real) if self.origin == Origin::Inferred && self.type_name == "TEXT" => {
+                return Ok(Value::text(format!("{real:?}")));
+            }
+            _ => return Ok(value),
+        };
         if self.decodes_bytes
             && let Some(blob) = postgres_bytes(bytes)
         {
@@ -177,15 +243,19 @@ impl Column {
             return Ok(exact::number(&text).unwrap_or(value));
         }
         if self.kind == Kind::Truth {
-            return Ok(truth(&text).map_or(value, |is_true| Value::Integer(is_true.into())));
+            let truth = truth(text.trim()).map(|is_true| Value::Integer(is_true.into()));
+            let converted = truth.or_else(|| exact::number(text.trim()));
+            return converted.map_or_else(|| self.unreadable(value, is_mixed), Ok);
         }
-        let wrong =
-            |reason: String| Err(format!("column {}: {text:?} is not a number{reason}", self.name));
         match number::read(&text) {
             Some(reading) => match reading.with(mark) {
                 Some(number) => Ok(self.number(number)),
                 None if is_mixed => Ok(value),
-                None => wrong(format!(" with a decimal {}", mark.name())),
+                None => Err(format!(
+                    "column {}: {text:?} is not a number with a decimal {}",
+                    self.name,
+                    mark.name()
+                )),
             },
             // Other numeric formats that SQLite accepts.
             None if text.ends_with(|c: char| c.is_ascii_digit())
@@ -193,76 +263,116 @@ impl Column {
             {
                 Ok(value)
             }
-            // A blank value in a numeric column is NULL.
             None if text.trim().is_empty() => Ok(Value::Null),
-            None if is_mixed => Ok(value),
-            None => {
-                wrong(format!("; --null {text:?} treats it as NULL, --mixed inserts it as text"))
-            }
+            None => self.unreadable(value, is_mixed),
         }
+    }
+
+    /// Rejects a value that does not fit the column's type, unless `--mixed` allows it.
+    fn unreadable(&self, value: Value, is_mixed: bool) -> Result<Value, String> {
+        let text = match &value {
+            Value::Text(text) if !is_mixed => String::from_utf8_lossy(text).into_owned(),
+            Value::Integer(integer) if !is_mixed => integer.to_string(),
+            _ => return Ok(value),
+        };
+        let expected = match self.kind {
+            Kind::Date => {
+                "a date or time in a known format; --date-format takes its pattern, such as %d.%m.%y, or keep to store \
+                 all text as it is"
+            }
+            Kind::Truth => "true, false, t, f or a number",
+            _ => "a number",
+        };
+        Err(format!(
+            "column {}: {text:?} is not {expected}; --null {text:?} treats it as NULL, --mixed inserts it as text",
+            self.name
+        ))
     }
 }
 
 impl Table {
-    /// Queries the columns of a table.
-    pub(super) async fn find(client: &Client, name: &str) -> Result<Self, Failure> {
-        // Hidden and generated columns accept no values.
-        let sql = "SELECT name, type, hidden FROM pragma_table_xinfo(?) WHERE hidden <> 1";
-        let rows = query_about(client, sql, name).await?;
+    /// The query for the columns of a table. Hidden and generated columns accept no values.
+    pub(super) fn query(name: &str) -> Statement {
+        let sql = "SELECT name, type, hidden FROM pragma_table_xinfo(?1) WHERE hidden <> 1 UNION ALL \
+                   SELECT NULL, NULL, NULL FROM sqlite_schema WHERE type = 'view' AND name = ?1 COLLATE NOCASE";
+        Statement::with(sql, [Value::text(name)])
+    }
+
+    /// Describes a table, given the rows of [`Self::query`].
+    pub(super) fn new(name: &str, rows: Vec<Vec<Cell>>) -> Self {
         let (mut columns, mut computed) = (Vec::new(), Vec::new());
+        let mut is_view = false;
         for row in rows {
             match <[Cell; 3]>::try_from(row) {
                 Ok([Cell::Text(name), Cell::Text(type_name), Cell::Integer(0)]) => {
                     columns.push(Column::new(name, type_name, Origin::Declared));
                 }
                 Ok([Cell::Text(name), ..]) => computed.push(name),
-                _ => {}
+                _ => is_view = true,
             }
         }
-        let (name, is_new) = (name.to_owned(), columns.is_empty());
-        Ok(Self {
-            name,
-            is_new,
+        Self {
+            name: name.to_owned(),
+            is_new: columns.is_empty(),
+            is_view,
             columns,
             computed,
             aliases: Vec::new(),
             types: Vec::new(),
             is_typed: false,
-        })
+            date_formats: None,
+        }
     }
 
     /// Sets how the columns read the values of a file.
     ///
     /// # Errors
     /// A type contradicts that of an existing column.
-    pub(super) fn adapt(&mut self, form: &FileFormat, types: &[ColumnType]) -> Result<(), String> {
-        (self.types, self.is_typed) = (types.to_vec(), form.is_typed());
+    pub(super) fn adapt(&mut self, form: &FileFormat, rows: &cli::Rows) -> Result<(), String> {
+        self.types.clone_from(&rows.types);
+        self.is_typed = form.is_typed();
+        let converts_dates = !form.is_exact || !rows.date_format.is_empty();
+        self.date_formats = converts_dates.then(|| rows.date_format.clone());
         for column in &mut self.columns {
             column.decodes_bytes &= !self.is_typed;
-            if form.is_exact {
+            column.dates.formats.clone_from(&rows.date_format);
+            if form.is_exact && !(column.kind == Kind::Date && converts_dates) {
                 column.kind = Kind::Plain;
             }
         }
-        for ColumnType { column, type_name } in types {
+
+        for ColumnType { column, type_name } in &rows.types {
             let Some(index) = self.position(column) else { continue };
             let old = &self.columns[index];
             let new = Column::chosen(&old.name, type_name, self.is_typed);
             let takes_any = old.type_name.is_empty()
                 || old.holds_blobs
                 || old.type_name.eq_ignore_ascii_case(ANY);
-            if !takes_any && (new.type_name.is_empty() || new.kind != Kind::of(&old.type_name)) {
+            // Both text columns and date columns can hold dates and other text.
+            let kinds = [new.kind, Kind::of(&old.type_name)];
+            let fits = kinds[0] == kinds[1]
+                || kinds.iter().all(|kind| matches!(kind, Kind::Plain | Kind::Date));
+            if !takes_any && (new.type_name.is_empty() || !fits) {
                 return Err(format!(
                     "column {} of table {} is {}, and --type cannot change that",
                     old.name, self.name, old.type_name
                 ));
             }
+            let new = new.with_dates(self.date_formats.as_ref());
             self.columns[index] = Column { type_name: old.type_name.clone(), ..new };
         }
         Ok(())
     }
 
-    /// Checks that `--type` names only columns that the table has.
+    /// Checks that the table has the columns that `--type` and `--date-format` are meant for.
     pub(super) fn expect_typed_columns(&self) -> Result<(), String> {
+        let has_pattern = self.date_formats.iter().flatten().any(|it| *it != DateFormat::Keep);
+        if has_pattern && !self.columns.iter().any(|column| column.kind == Kind::Date) {
+            return Err(format!(
+                "--date-format: table {} has no date or time column; name one with --type COLUMN=DATE",
+                self.name
+            ));
+        }
         let missing = self.types.iter().find(|it| self.position(&it.column).is_none());
         missing.map_or(Ok(()), |it| Err(format!("--type: {}", self.unknown(&it.column))))
     }
@@ -271,7 +381,8 @@ impl Table {
     pub(super) fn add(&mut self, name: &str) -> usize {
         let chosen = self.types.iter().rfind(|it| it.column.eq_ignore_ascii_case(name));
         self.columns.push(match chosen {
-            Some(chosen) => Column::chosen(name, &chosen.type_name, self.is_typed),
+            Some(chosen) => Column::chosen(name, &chosen.type_name, self.is_typed)
+                .with_dates(self.date_formats.as_ref()),
             None => Column::new(name.to_owned(), String::new(), Origin::Inferred),
         });
         self.columns.len() - 1
@@ -359,15 +470,4 @@ impl Table {
             columns.collect::<Vec<_>>().join(", ")
         )
     }
-}
-
-/// Runs a query whose one parameter is the name of a table.
-pub(super) async fn query_about(
-    client: &Client,
-    sql: &str,
-    table: &str,
-) -> Result<Vec<Vec<Cell>>, Failure> {
-    let statement = Statement::with(sql, [Value::text(table)]);
-    let received = client.query(&[statement], &Params::default()).await?;
-    first_rows(received)
 }

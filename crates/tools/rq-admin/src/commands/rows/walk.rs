@@ -10,7 +10,7 @@ use super::{
     header::{self, name},
     job::{Job, unreadable},
     ragged::RaggedRows,
-    table::{REASON, Table},
+    table::{Origin, REASON, Table},
 };
 use crate::{cli, counted};
 
@@ -26,6 +26,8 @@ pub(super) struct Record {
     pub(super) text: String,
     /// Columns of the table and their values.
     pub(super) cells: Vec<(usize, Value)>,
+    /// The columns whose values are JSON numbers that a REAL would round, and those numbers.
+    pub(super) rounded: Vec<(usize, String)>,
 }
 
 /// An iterator over the records of a file.
@@ -87,6 +89,7 @@ impl Walk {
         if job.form.format == Format::Ndjson {
             return Ok(walk);
         }
+        walk.reader.skip_rows(job.rows.leading_lines.unwrap_or_default())?;
         let (mut names, mut line) = (job.rows.columns.clone(), 1);
         if !job.rows.no_header {
             (names, line) = walk.read_header()?;
@@ -223,19 +226,56 @@ impl Walk {
     }
 
     /// Maps the members of a JSON object to their columns.
-    fn arrange_named(
-        &mut self,
-        names: &[String],
-        values: Vec<Value>,
-    ) -> Result<Vec<(usize, Value)>, String> {
-        let mut cells = Vec::with_capacity(values.len());
-        for (column, value) in self.table.columns_for(names)?.into_iter().zip(values) {
-            if let Some(column) = column {
-                cells
-                    .push((column, self.table.columns[column].of_json(value, self.options.mixed)?));
+    fn arrange_named(&mut self, names: &[String], mut row: Row) -> Result<Record, FileError> {
+        let line = row.line;
+        if self.holds_table(names, &row.values) {
+            return Err(FileError::line(line, rq_rows::NOT_OBJECTS));
+        }
+        let wrong = |reason| FileError { line, column: None, reason, text: Some(row.text.clone()) };
+        let columns = self.table.columns_for(names).map_err(wrong)?;
+
+        let mut rounded = Vec::new();
+        for (position, number) in row.rounded {
+            let Some(column) = columns[position] else { continue };
+            if self.table.columns[column].keeps_digits() {
+                row.values[position] = Value::text(&*number);
+            }
+            rounded.push((column, number));
+        }
+
+        let mut cells = Vec::with_capacity(row.values.len());
+        for (index, mut value) in columns.into_iter().zip(row.values) {
+            let Some(index) = index else { continue };
+            let column = &self.table.columns[index];
+            if !self.is_exact || column.origin == Origin::Chosen {
+                value = column.of_json(value, self.options.mixed).map_err(wrong)?;
+            }
+            cells.push((index, value));
+        }
+        Ok(Record { line, text: row.text, cells, rounded })
+    }
+
+    /// Whether an object for a new table is itself a result with rows, as in a response of rq.
+    fn holds_table(&self, names: &[String], values: &[Value]) -> bool {
+        let has_arrays = |(name, value): (&String, &Value)| {
+            ["values", "rows", "data"].contains(&name.as_str())
+                && matches!(value, Value::Text(text) if text.starts_with(b"[["))
+        };
+        let may_be_result = self.table.is_new && !self.is_exact && self.options.json_key.is_none();
+        may_be_result
+            && names.iter().any(|name| name == "columns")
+            && names.iter().zip(values).any(has_arrays)
+    }
+
+    /// Applies `--null` to a quoted string too, if its column could not hold it as a string.
+    fn replace_null_markers(&self, record: &mut Record) {
+        let Some(marker) = &self.options.null else { return };
+        for (column, value) in &mut record.cells {
+            let is_marker = matches!(value, Value::Text(text) if text == marker.as_bytes());
+            if is_marker && self.table.columns[*column].rejects_text() {
+                *value = Value::Null;
             }
         }
-        Ok(cells)
     }
 
     /// Returns the header row: the first non-empty one at or after this line.
@@ -274,43 +314,42 @@ impl Walk {
     }
 
     /// Maps the values of a row to their columns.
-    fn arrange(&mut self, row: Row) -> Result<Record, FileError> {
-        let Row { line, names, mut values, text } = row;
+    fn arrange(&mut self, mut row: Row) -> Result<Record, FileError> {
+        if let Some(names) = row.names.take() {
+            return self.arrange_named(&names, row);
+        }
+        let Row { line, mut values, text, .. } = row;
         let wrong =
             |column, reason: String| FileError { line, column, reason, text: Some(text.clone()) };
-        let cells = if let Some(names) = names {
-            self.arrange_named(&names, values).map_err(|reason| wrong(None, reason))?
+        let layout = self.layout.as_deref().unwrap_or_default();
+        while values.len() > layout.len() && values.last() == Some(&Value::Null) {
+            values.pop();
+        }
+        let (length, expected) = (values.len(), layout.len());
+        // A single name above several columns is probably a title, not the header.
+        let may_be_title = self.table.is_new && expected == 1;
+        let is_header_chosen = self.options.header.is_some() || !self.options.columns.is_empty();
+        let accepted = if length == expected {
+            Ok(())
+        } else if self.options.ragged && (is_header_chosen || !may_be_title) {
+            self.ragged.accept(&mut self.table, layout, length, line)
+        } else if may_be_title {
+            Err(format!(
+                "if these are the column names: --header {line}; if the file has one column, name a --delimiter that it does not use"
+            ))
         } else {
-            let layout = self.layout.as_deref().unwrap_or_default();
-            while values.len() > layout.len() && values.last() == Some(&Value::Null) {
-                values.pop();
-            }
-            let (length, expected) = (values.len(), layout.len());
-            // A single name above several columns is probably a title, not the header.
-            let may_be_title = self.table.is_new && expected == 1;
-            let is_header_chosen =
-                self.options.header.is_some() || !self.options.columns.is_empty();
-            let accepted = if length == expected {
-                Ok(())
-            } else if self.options.ragged && (is_header_chosen || !may_be_title) {
-                self.ragged.accept(&mut self.table, layout, length, line)
-            } else if may_be_title {
-                Err(format!(
-                    "if these are the column names: --header {line}; if the file has one column, name a --delimiter that it does not use"
-                ))
-            } else {
-                Err("use --ragged if the rows differ in length".to_owned())
-            };
-            if let Err(advice) = accepted {
-                let found = counted(length, "value");
-                let reason = format!("the row has {found} instead of {expected}; {advice}");
-                return Err(wrong((length > expected).then_some(expected + 1), reason));
-            }
-            let extra_columns = self.ragged.extra_columns.iter().copied().map(Some);
-            let columns = layout.iter().copied().chain(extra_columns);
-            columns.zip(values).filter_map(|(column, value)| Some((column?, value))).collect()
+            Err("use --ragged if the rows differ in length".to_owned())
         };
-        Ok(Record { line, text, cells })
+        if let Err(advice) = accepted {
+            let found = counted(length, "value");
+            let reason = format!("the row has {found} instead of {expected}; {advice}");
+            return Err(wrong((length > expected).then_some(expected + 1), reason));
+        }
+        let extra_columns = self.ragged.extra_columns.iter().copied().map(Some);
+        let columns = layout.iter().copied().chain(extra_columns);
+        let cells =
+            columns.zip(values).filter_map(|(column, value)| Some((column?, value))).collect();
+        Ok(Record { line, text, cells, rounded: Vec::new() })
     }
 }
 
@@ -330,7 +369,11 @@ impl Iterator for Walk {
                 self.blank += 1;
                 continue;
             }
-            return Some(self.arrange(row));
+            let mut record = self.arrange(row);
+            if let Ok(record) = &mut record {
+                self.replace_null_markers(record);
+            }
+            return Some(record);
         }
     }
 }
