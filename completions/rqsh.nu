@@ -38,7 +38,7 @@ module completions {
     --output(-o): string@"nu-complete rqsh output" # Output mode [default: box on a terminal, otherwise csv]
     --no-header               # Omit column names
     --null: string            # Text to print for NULL
-    --separator: string       # Field separator for the modes list and csv
+    --separator: string       # Field separator for the modes list, csv, tsv and quote
     --exact                   # Write csv, tsv and json so that an import restores the type of every value
     --echo                    # Print each statement before it is run
     --quiet(-q)               # Print only data, errors and explicitly requested messages

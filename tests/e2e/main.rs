@@ -214,11 +214,17 @@ mod rescue;
 /// `rqsh` with real nodes.
 mod shell;
 
+/// Scripts for `sqlite3` do the same in `rqsh`, or are refused.
+mod sqlite3_scripts;
+
 /// Signals to a command that has no code for them.
 mod signals;
 
 /// Importing CSV, TSV and JSON, and loading exports back.
 mod imports;
+
+/// Imports store every value with its meaning, or refuse the file.
+mod imported_values;
 
 /// Interactive transactions in `rq-client`, `rqsh` and `rqctl`.
 mod transaction_tools;

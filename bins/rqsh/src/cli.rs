@@ -132,7 +132,7 @@ pub struct Cli {
     /// Text to print for NULL
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true, help_heading = "Output")]
     pub null: Option<String>,
-    /// Field separator for the modes list and csv
+    /// Field separator for the modes list, csv, tsv and quote
     #[arg(
         long,
         value_name = "TEXT",

@@ -115,7 +115,10 @@ impl Shell {
     }
 
     /// Runs the statements on `/db/execute` and rolls them back, to find one that does not compile.
-    fn validate(&mut self, statements: &[Statement]) -> Result<(), Failure> {
+    ///
+    /// # Errors
+    /// One of the statements fails.
+    pub(crate) fn validate(&mut self, statements: &[Statement]) -> Result<(), Failure> {
         let pragmas: Vec<_> = self.session.pragmas.values().cloned().collect();
         let trial = [&pragmas, statements, &[Statement::new(FAILING)]].concat();
         let params = self.transaction_params();

@@ -181,14 +181,15 @@ impl Shell {
             let line = line.map_err(|_| wrong("invalid UTF-8".to_owned()))?;
             let is_idle = script.is_idle();
             let line = if is_idle && line.trim() == RECOVER_PREAMBLE { "" } else { line };
+            if is_idle && line.trim() == exports::FAILED_DUMP_END {
+                self.discard_transaction();
+                return Err(exports::failed_dump(&format!("{name}:{number}")));
+            }
             for item in script.push(line.strip_suffix('\n').unwrap_or(line)) {
                 self.run_item(outcome, &item);
                 if outcome.is_ended {
                     return Ok(());
                 }
-            }
-            if is_idle && line.trim() == exports::FAILED_DUMP_END {
-                return Err(exports::failed_dump(&format!("{name}:{number}")));
             }
         }
         if let Some(item) = script.finish() {

@@ -43,6 +43,7 @@ mod confirm;
 mod interpreter;
 mod live;
 mod lookup;
+mod order;
 mod prompt;
 mod request;
 mod statement;
@@ -152,6 +153,7 @@ fn start(cli: &Cli, mut sources: Vec<ScriptSource>, is_rqlite: bool) -> Result<u
     }
     shell.connection.find_host();
     let done = run_sources(&mut shell, &sources, cli.transaction);
+    shell.abort_live();
     let done = done.and(shell.target.reset(None));
     if let Err(failure) = &done
         && shell.connection.has_delayed_termination()

@@ -2,13 +2,15 @@
 //!
 //! The transaction releases the write lock after every statement, so a person at the prompt blocks nobody. A concurrent
 //! write may then abort it. The shell keeps its statements, so that `.tx` can edit them and run them again.
+//!
+//! A script's transaction comes here only if `order` needs that, and keeps the lock between its statements.
 
 use std::time::{Duration, Instant};
 
 use rq_api::error::Code;
 use rq_client::{
     Executed, Statement, Transaction as ServerTransaction, TransactionError, TransactionMode,
-    TransactionOptions,
+    TransactionOptions, Value,
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -25,7 +27,7 @@ use crate::{
     summary::Execution,
 };
 
-/// The maximum number of statements in one request, and the size of their SQL at which a request is full.
+/// The maximum number of statements in one request, and the size of their SQL and values at which a request is full.
 const BATCH_STATEMENTS: usize = 1000;
 const BATCH_BYTES: usize = 1 << 20;
 
@@ -92,6 +94,11 @@ impl Shell {
         let (statements, began) = ([statement], Instant::now());
         let (executed, ended) = self.send_live(&statements);
         let mut done = self.record(&statements, executed, began.elapsed());
+        // The rest of a script may rely on this result, as a DELETE does on an export.
+        if !self.invocation.is_interactive && (ended.is_err() || done.output_failure.is_some()) {
+            self.abort_live();
+            self.target.abandon_file();
+        }
         // A statement that only met the abort is part of what `.tx retry` runs again.
         let is_kept = match &ended {
             Ok(()) => true,
@@ -103,7 +110,7 @@ impl Shell {
         ended.map_err(|failure| self.with_abort_advice(failure))?;
         if let Some(failure) = done.output_failure.take() {
             let message = format!("the statement was executed, but {}", failure.message);
-            return Err(Failure { message, ..failure });
+            return Err(self.with_abort_advice(Failure { message, ..failure }));
         }
         self.describe(&done);
         Ok(())
@@ -128,7 +135,33 @@ impl Shell {
         let done = self.run_queued().map_err(|failure| self.with_abort_advice(failure))?;
         let Some(mut done) = done else { return Ok(()) };
         self.describe(&done);
-        done.output_failure.take().map_or(Ok(()), Err)
+        let Some(failure) = done.output_failure.take() else { return Ok(()) };
+        if !self.invocation.is_interactive {
+            self.abort_live();
+        }
+        Err(self.with_abort_advice(failure))
+    }
+
+    /// Runs the statements of an import in the transaction on the server, and returns how many changed no row.
+    ///
+    /// # Errors
+    /// The statement with the returned index failed. The transaction is aborted, and keeps none of these statements.
+    pub(crate) fn run_import(
+        &mut self,
+        statements: Vec<Statement>,
+    ) -> Result<u64, (usize, Failure)> {
+        let first = self.open_transaction().statements.len();
+        self.open_transaction().statements.extend(statements);
+        let ran = self.run_queued();
+
+        let transaction = self.open_transaction();
+        let counts = transaction.live.iter().flat_map(|live| &live.affected).skip(first);
+        if let Err(failure) = ran {
+            let index = counts.count();
+            transaction.statements.truncate(first);
+            return Err((index, self.with_abort_advice(failure)));
+        }
+        Ok(counts.filter(|count| **count == Some(0)).count() as u64)
     }
 
     fn run_queued(&mut self) -> Result<Option<Execution>, Failure> {
@@ -140,6 +173,7 @@ impl Shell {
             let done = self.record(&batch, executed, began.elapsed());
             if let Err(Failure { exit, message }) = ended {
                 self.abort_live();
+                self.target.abandon_file();
                 let message = format!("statement {number} of the transaction: {message}");
                 return Err(Failure::new(exit, message));
             }
@@ -166,29 +200,35 @@ impl Shell {
         self.catch_up()
     }
 
-    /// Runs a script's queued transaction up to its last query, prints the rows, and rolls it back. Returns `false` if
-    /// the server cannot do that. A statement's error is only a warning, because a ROLLBACK succeeds regardless.
+    /// Begins a transaction on the server for the queued statements, unless there is one. Returns `false` if the server
+    /// does not support that.
     ///
     /// # Errors
-    /// The user pressed Ctrl-C, or the rows could not be written.
-    pub(crate) fn preview(&mut self, mut statements: Vec<Statement>) -> Result<bool, Failure> {
-        while statements.pop_if(|last| !sql::may_return_rows(&last.sql)).is_some() {}
-        let writes = statements.iter().any(|one| sql::effect(&one.sql) == StatementEffect::Writes);
-        let mode = if writes { TransactionMode::Immediate } else { TransactionMode::Deferred };
-        let Ok(open) = self.begin_on_server(mode, false)? else { return Ok(false) };
-        let live = Some(Live::new(open));
-        self.session.transaction = Some(Transaction { statements, live, ..Transaction::default() });
-        let ran = self.run_queued();
-        self.abort_live();
-        self.session.transaction = None;
-        match ran {
-            Ok(done) => done.and_then(|done| done.output_failure).map_or(Ok(true), Err),
-            Err(failure) if failure.exit == Exit::Interrupted => Err(failure),
-            Err(failure) => {
-                warn(&format!("before ROLLBACK, {}", failure.message));
-                Ok(true)
-            }
+    /// The transaction could not begin.
+    pub(crate) fn move_to_server(&mut self) -> Result<bool, Failure> {
+        if self.session.live().is_some() {
+            return Ok(true);
         }
+        if self.connection.server == Some(Server::Rqlite) {
+            return Ok(false);
+        }
+
+        let is_read_only = self.options.is_read_only;
+        let queued = self.open_transaction();
+        let is_write = |one: &Statement| sql::effect(&one.sql) == StatementEffect::Writes;
+        let mode = if is_read_only {
+            TransactionMode::ReadOnly
+        } else if queued.is_immediate || queued.statements.iter().any(is_write) {
+            TransactionMode::Immediate
+        } else {
+            TransactionMode::Deferred
+        };
+        match self.begin_on_server(mode, false)? {
+            Ok(open) => self.open_transaction().live = Some(Live::new(open)),
+            Err(TransactionError::Unsupported(_)) => return Ok(false),
+            Err(error) => return Err(self.live_failure("BEGIN", error)),
+        }
+        Ok(true)
     }
 
     /// Commits the transaction on the server. If its outcome is unknown, it becomes a queued one that says so.
@@ -208,6 +248,9 @@ impl Shell {
             Ok(Err(error)) => {
                 self.restore_live(open);
                 let mut failure = self.live_failure("COMMIT", error);
+                if !self.invocation.is_interactive {
+                    self.abort_live();
+                }
                 if !self.session.is_aborted() {
                     failure.message.push_str(
                         "\nThe transaction is still open: COMMIT tries again, ROLLBACK ends it",
@@ -343,7 +386,10 @@ impl Shell {
 
     fn with_abort_advice(&self, mut failure: Failure) -> Failure {
         if self.session.is_aborted() {
-            failure.message.push_str(&format!("\n{ABORTED_ADVICE}"));
+            let is_interactive = self.invocation.is_interactive;
+            let advice =
+                if is_interactive { ABORTED_ADVICE } else { "The transaction was rolled back" };
+            failure.message.push_str(&format!("\n{advice}"));
         }
         failure
     }
@@ -355,7 +401,11 @@ fn next_batch(transaction: &Transaction) -> Option<(usize, Vec<Statement>)> {
     let mut bytes = 0;
     let fits = |statement: &&Statement| {
         let has_space = bytes < BATCH_BYTES;
-        bytes += statement.sql.len();
+        let sizes = statement.parameters.iter().map(|parameter| match &parameter.value {
+            Value::Text(bytes) | Value::Blob(bytes) => bytes.len(),
+            Value::Null | Value::Integer(_) | Value::Real(_) => 0,
+        });
+        bytes += statement.sql.len() + sizes.sum::<usize>();
         has_space
     };
     let queued = transaction.statements.get(first..)?.iter().take(BATCH_STATEMENTS);

@@ -12,6 +12,7 @@ use rq_sql::token::{Token, TokenKind, tokens};
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
+    output::target::standard_stream,
     script::{Item, ItemKind},
     units::short,
 };
@@ -29,7 +30,8 @@ impl Log {
     /// # Errors
     /// The file cannot be written.
     pub(crate) fn open(path: &str) -> Result<Self, Failure> {
-        let file = OpenOptions::new().append(true).create(true).mode(0o600).open(path);
+        let open = || OpenOptions::new().append(true).create(true).mode(0o600).open(path);
+        let file = standard_stream(path).map_or_else(open, Ok);
         let file = file.map_err(|error| cannot(path, &error))?;
         Ok(Self { file, path: path.to_owned(), entries: 0 })
     }

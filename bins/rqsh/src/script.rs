@@ -1,7 +1,8 @@
 //! Splits typed, piped or file input into statements and dot commands.
 //!
-//! A dot command is a line that starts with a dot outside a statement. Everything else is SQL. A statement ends at its
-//! `;` regardless of line breaks, even if it is the argument of a command. The last `;` is optional.
+//! A dot command is a line that starts with a dot outside a statement; a line that starts with `#` there is a comment.
+//! Everything else is SQL. A statement ends at its `;` regardless of line breaks, even if it is the argument of a
+//! command. The last `;` is optional.
 
 use rq_sql::{
     split::Splitter,
@@ -59,6 +60,9 @@ impl ScriptParser {
     pub(crate) fn push(&mut self, line: &str) -> Vec<Item> {
         self.lines += 1;
         let text = rq_text::line_without_mark(line).trim();
+        if text.starts_with('#') && self.is_idle() {
+            return Vec::new();
+        }
         if self.is_idle() && is_command(text) {
             // Discard comments before the command.
             self.finish();

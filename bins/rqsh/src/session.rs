@@ -34,6 +34,8 @@ pub(crate) struct Transaction {
     pub(crate) is_savepoint: bool,
     /// Whether `BEGIN CONCURRENT` began it.
     pub(crate) is_concurrent: bool,
+    /// Whether `BEGIN IMMEDIATE` or `BEGIN EXCLUSIVE` began it.
+    pub(crate) is_immediate: bool,
     /// `None` if the statements are queued until COMMIT.
     pub(crate) live: Option<Live>,
 }

@@ -42,6 +42,13 @@ pub(crate) fn may_return_rows(sql: &str) -> bool {
     effect(sql) != StatementEffect::Writes || mentions(sql, "returning")
 }
 
+/// Like [`may_return_rows`], but not for a PRAGMA that sets a value.
+pub(crate) fn prints_rows(sql: &str) -> bool {
+    let is_assignment =
+        || effect(sql) == StatementEffect::MayWrite && tokens(sql).any(|token| token.text == "=");
+    may_return_rows(sql) && !is_assignment()
+}
+
 /// Whether `RELEASE name` after these statements releases the savepoint that the first of them created.
 pub(crate) fn releases_first<'a>(
     name: &str,
@@ -215,10 +222,9 @@ pub(crate) fn outer(sql: &str) -> impl Iterator<Item = Token<'_>> {
     })
 }
 
-/// Whether a `BEGIN` statement is `BEGIN CONCURRENT`.
-pub(crate) fn begins_concurrently(begin: &str) -> bool {
-    let mode = tokens(begin).filter(Token::is_significant).nth(1);
-    mode.is_some_and(|mode| mode.is_word("concurrent"))
+/// Whether a `BEGIN` statement has this mode, as in `BEGIN CONCURRENT`.
+pub(crate) fn begins_as(begin: &str, mode: &str) -> bool {
+    tokens(begin).filter(Token::is_significant).nth(1).is_some_and(|word| word.is_word(mode))
 }
 
 #[cfg(test)]

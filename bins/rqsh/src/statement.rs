@@ -9,6 +9,7 @@ use rq_terminal::{
 };
 
 use crate::{
+    order::Dependence,
     parameters,
     server::Server,
     shell::Shell,
@@ -28,7 +29,12 @@ impl Shell {
                                BEGIN, COMMIT or ROLLBACK; nothing was executed";
                 return Err(Failure::new(Exit::Sql, message));
             }
-            Kind::Begin => return self.begin(sql::begins_concurrently(text)),
+            Kind::Begin => {
+                self.begin(sql::begins_as(text, "concurrent"))?;
+                self.session.transaction.get_or_insert_default().is_immediate =
+                    sql::begins_as(text, "immediate") || sql::begins_as(text, "exclusive");
+                return Ok(());
+            }
             Kind::Commit => return self.commit(),
             Kind::Rollback => return self.roll_back(),
             Kind::Release { name } if self.is_outermost(&name) => return self.commit(),
@@ -98,6 +104,10 @@ impl Shell {
         }
         let statement = parameters::bind(text, &self.session.parameters)?;
         self.confirm_statement(&statement)?;
+        if self.target.has_once() && sql::prints_rows(text) {
+            // The file of `.once` may belong to an earlier query.
+            self.run_earlier(Dependence::Results)?;
+        }
         let is_live = self.session.live().is_some();
         if self.session.transaction.is_some() {
             if begins_with(text, &["vacuum"]) {

@@ -1,6 +1,6 @@
 //! BEGIN, COMMIT and ROLLBACK. A transaction that is typed at the prompt runs on the server (`live`), if the server
 //! supports that. Any other is queued, and sent as one atomic request at COMMIT: a script of any length then takes one
-//! round trip, and cannot conflict.
+//! round trip, and cannot conflict. If a dot command depends on queued statements, `order` moves them to the server.
 
 use rq_api::{params::Level, results::stream::ResultEnd};
 use rq_client::Statement;
@@ -8,7 +8,7 @@ use rq_sql::classify::{Kind, kind};
 use rq_sql::sqlite_messages;
 use rq_terminal::{
     failure::{Exit, Failure},
-    terminal::{Danger, warn},
+    terminal::Danger,
 };
 
 use crate::{
@@ -90,7 +90,7 @@ impl Shell {
     }
 
     /// Whether the queued statements were sent and their outcome is unknown.
-    fn is_in_doubt(&self) -> bool {
+    pub(crate) fn is_in_doubt(&self) -> bool {
         self.session.transaction.as_ref().is_some_and(|open| open.is_outcome_unknown)
     }
 
@@ -125,6 +125,20 @@ impl Shell {
     /// # Errors
     /// The transaction failed, or its outcome is unknown.
     pub(crate) fn commit(&mut self) -> Result<(), Failure> {
+        let done = self.try_commit();
+        if !self.invocation.is_interactive {
+            self.discard_transaction();
+        }
+        done
+    }
+
+    /// Ends the open transaction, if there is one, without running its queued statements.
+    pub(crate) fn discard_transaction(&mut self) {
+        self.abort_live();
+        self.session.transaction = None;
+    }
+
+    fn try_commit(&mut self) -> Result<(), Failure> {
         self.expect_not_aborted("COMMIT was not sent")?;
         if self.is_in_doubt() {
             let change = "These statements were already sent and may have been committed; this runs them again";
@@ -137,7 +151,6 @@ impl Shell {
             .filter(|open| open.refused > 0 && !open.statements.is_empty())
         {
             if !self.invocation.is_interactive {
-                self.session.transaction = None;
                 return Err(transaction_error(
                     "a statement of the transaction failed, so none of it was executed",
                 ));
@@ -183,7 +196,7 @@ impl Shell {
 
     fn commit_on_server(&mut self) -> Result<(), Failure> {
         let elapsed = self.commit_live().map_err(|mut failure| {
-            if self.is_in_doubt() {
+            if self.is_in_doubt() && self.invocation.is_interactive {
                 failure.message.push_str(IN_DOUBT_ADVICE);
             }
             failure
@@ -193,8 +206,10 @@ impl Shell {
         if statements.iter().any(|statement| sql::changes_schema(&statement.sql)) {
             self.refresh_schema();
         }
-        let count = counted(statements.len() as u64, "statement");
-        self.say(&format!("committed: {count}, {}", short(elapsed)));
+        if self.invocation.is_interactive {
+            let count = counted(statements.len() as u64, "statement");
+            self.say(&format!("committed: {count}, {}", short(elapsed)));
+        }
         Ok(())
     }
 
@@ -266,24 +281,26 @@ impl Shell {
         Ok(())
     }
 
-    /// `ROLLBACK`. The queries of a script's transaction run now, so that it shows what it would have changed.
+    /// `ROLLBACK`. The queued statements of a script run first, so that it shows their rows and errors.
     ///
     /// # Errors
-    /// No transaction is open, or the rows of those queries could not be printed.
+    /// No transaction is open, or one of those statements failed. The transaction ends regardless.
     pub(crate) fn roll_back(&mut self) -> Result<(), Failure> {
-        self.abort_live();
-        let Transaction { statements, is_outcome_unknown, refused, live, .. } = self
-            .session
-            .transaction
-            .take()
-            .ok_or_else(|| transaction_error("no transaction is open; BEGIN opens one"))?;
-        let count = counted(statements.len() as u64, "statement");
-        let is_query = |one: &Statement| sql::effect(&one.sql) == StatementEffect::Reads;
-        let has_queries = statements.iter().any(is_query);
-        let may_run = live.is_none()
-            && !(is_outcome_unknown || refused > 0 || self.is_typed())
-            && !(self.session.is_one_transaction || self.options.is_read_only);
-        let has_run = live.is_some() || has_queries && may_run && self.preview(statements)?;
+        let open = self.session.transaction.as_ref();
+        let open =
+            open.ok_or_else(|| transaction_error("no transaction is open; BEGIN opens one"))?;
+        let count = counted(open.statements.len() as u64, "statement");
+        let is_outcome_unknown = open.is_outcome_unknown;
+        let has_queries = open.statements.iter().any(|one| sql::prints_rows(&one.sql));
+
+        // With `--transaction`, only an `.exit` that reports a failure leads here.
+        let is_trial = !(self.is_typed() || is_outcome_unknown || open.statements.is_empty())
+            && (has_queries || !self.session.is_one_transaction);
+        let has_run = is_trial || open.live.is_some();
+        let tried = if is_trial { self.try_queued(has_queries) } else { Ok(()) };
+        self.discard_transaction();
+        tried?;
+
         if self.invocation.is_interactive {
             self.say(&if has_run {
                 format!("rolled back: {count}")
@@ -292,12 +309,22 @@ impl Shell {
             } else {
                 format!("{count} discarded; nothing was sent")
             });
-        } else if has_queries && !has_run {
-            warn(
-                "ROLLBACK discarded the queued statements without running them, so the queries among them printed no rows",
-            );
         }
         Ok(())
+    }
+
+    /// Runs the queued statements of a transaction that is about to be rolled back.
+    fn try_queued(&mut self, has_queries: bool) -> Result<(), Failure> {
+        if self.move_to_server()? {
+            return self.catch_up();
+        }
+        if has_queries || self.options.is_read_only {
+            let message = "the server cannot return the results of a transaction that ends in ROLLBACK, so nothing was \
+                           executed; run this script on a copy of the database, with COMMIT";
+            return Err(Failure::new(Exit::Incompatible, message));
+        }
+        let statements = self.session.transaction.take().unwrap_or_default().statements;
+        self.validate(&statements)
     }
 
     /// Discards a transaction that is still open at the end of the input.

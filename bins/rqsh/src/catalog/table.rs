@@ -104,7 +104,7 @@ commands! {
     Headers "headers" or "header" ("[on | off]") SWITCH, "Print column names";
     Types "types" ("[on | off]") SWITCH, "Show column types in the header of tables";
     NullValue "nullvalue" ("[TEXT]") ArgumentKind::Nothing, "Set the text printed for NULL; without TEXT, use each mode's default";
-    Separator "separator" ("TEXT") ArgumentKind::Nothing, "Set the field separator for the modes list and csv";
+    Separator "separator" ("TEXT") ArgumentKind::Nothing, "Set the field separator for .import and the modes list, csv, tsv and quote, until the next .mode";
     Width "width" ("[NUMBER ...]") ArgumentKind::Nothing, "Set the minimum widths of the columns of tables; a negative width aligns to the right";
     Wrap "wrap" ("[on | off]") SWITCH, "Wrap values that are too wide for the terminal instead of truncating them";
     MaxRows "maxrows" ("[NUMBER | off]") ArgumentKind::Nothing, "Limit the number of rows shown on a terminal; .last shows all";
@@ -114,7 +114,7 @@ commands! {
     Last "last" ("[MODE]") ArgumentKind::Mode, "Print the last result again, without truncation";
     Chart "chart" ("[COLUMN]") ArgumentKind::Nothing, "Draw the last result as a bar chart";
     Crosstab "crosstab" ("") ArgumentKind::Nothing, "Pivot the last result on its second column";
-    Output "output" or "o" ("[FILE | '|COMMAND']") ArgumentKind::File, "Send results to a file or program, or back to the terminal";
+    Output "output" or "o" ("[FILE | '|COMMAND' | stderr]") ArgumentKind::File, "Send results to a file or program, or back to the terminal";
     Once "once" ("FILE | '|COMMAND'") ArgumentKind::File, "Send the next result to a file or program";
     Tee "tee" ("[FILE | off]") ArgumentKind::File, "Copy results to a file; in tabular modes, also the input and its outcome";
     Pager "pager" ("[COMMAND | off]") ArgumentKind::Nothing, "Set the pager for long results";

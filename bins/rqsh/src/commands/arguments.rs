@@ -37,7 +37,14 @@ impl<'a> Arguments<'a> {
         if command.takes_text() {
             return Ok(Self { command, name, words: Vec::new(), rest });
         }
-        let mut words = split_words(rest).ok_or_else(|| usage(command, "unterminated quote"))?;
+        let mut words = match split_words(rest) {
+            Some(words) => words,
+            // `.param` reads its value itself, in which a backslash may escape a quote.
+            None if command.name == "param" && rest.contains("\\\"") => {
+                rest.split_whitespace().map(str::to_owned).collect()
+            }
+            None => return Err(usage(command, "unterminated quote")),
+        };
         if matches!(command.takes, ArgumentKind::File | ArgumentKind::FileAndTable)
             || command.name == "tx"
         {

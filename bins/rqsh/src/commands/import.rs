@@ -3,17 +3,17 @@
 use clap::Args;
 use rq_admin::{
     Location,
-    cli::{RowFormat, Rows},
+    cli::{GlobalOptions, RowFormat, Rows},
     commands::rows,
 };
 use rq_terminal::failure::Failure;
 
 use super::{
     admin::{execute, parse, parser},
-    arguments::Arguments,
+    arguments::{Arguments, not_applicable},
     run::output_of,
 };
-use crate::shell::Shell;
+use crate::{output::present::cells, shell::Shell};
 
 /// The arguments of `.import`.
 #[derive(Args)]
@@ -31,20 +31,49 @@ struct ImportArgs {
     /// Same as --format ndjson
     #[arg(long, visible_alias = "json", conflicts_with = "format")]
     ndjson: bool,
+    /// Skip this many lines, as sqlite3 does: the next one is data if the table exists, and otherwise the header
+    #[arg(long, value_name = "LINES", conflicts_with = "header")]
+    skip: Option<usize>,
     #[command(flatten)]
     rows: Rows,
 }
 
 /// `.import`. As in sqlite3, `--csv` and `--tsv` select the format.
 pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    if arguments.words.iter().any(|word| word == "--skip") {
-        return Err(arguments.wrong("--skip is not supported: the first line is used as the header, unless --no-header or --header LINE is given"));
+    let done = run(shell, arguments);
+
+    // As after a rejected statement, COMMIT must not store the rest of the transaction unasked.
+    if done.is_err()
+        && let Some(open) = &mut shell.session.transaction
+    {
+        open.refused = open.refused.max(1);
     }
+    done
+}
+
+fn run(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let Some((args, flags)) = parse(arguments)? else { return Ok(()) };
-    let ImportArgs { file, table, csv, tsv, ndjson, mut rows } = args;
+    let ImportArgs { file, table, csv, tsv, ndjson, skip, mut rows } = args;
     let shorthands = [(csv, RowFormat::Csv), (tsv, RowFormat::Tsv), (ndjson, RowFormat::Ndjson)];
     let shorthand = shorthands.into_iter().find_map(|(is_set, format)| is_set.then_some(format));
     rows.format = rows.format.or(shorthand);
+    rows.leading_lines = skip;
+    if let Some([separator]) = shell.options.style.separator.as_deref().map(str::as_bytes)
+        && !csv
+    {
+        rows.likely_separator = Some(*separator);
+    }
+
+    let is_in_transaction = shell.session.transaction.is_some();
+    if is_in_transaction {
+        if rows.rejects.is_some() {
+            return Err(not_applicable(
+                "--rejects cannot be used in a transaction, which imports all rows or none",
+            ));
+        }
+        shell.continue_on_server()?;
+    }
+
     let output = file.strip_prefix('|').map(output_of).transpose()?;
     let path = if let Some(output) = &output {
         rows.source_name = Some(file);
@@ -52,7 +81,42 @@ pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
     } else {
         Location::parse(file.into()).map_err(|reason| arguments.wrong(reason))?
     };
+    if is_in_transaction {
+        return import_in_transaction(shell, flags, &path, &table, &rows);
+    }
     execute(shell, flags, async |context| rows::load(context, &path, &table, &rows).await)
+}
+
+/// Inserts the rows in the transaction on the server, which may have created or altered the table.
+fn import_in_transaction(
+    shell: &mut Shell,
+    flags: GlobalOptions,
+    path: &Location,
+    table: &str,
+    rows: &Rows,
+) -> Result<(), Failure> {
+    let mut schema = Vec::new();
+    for query in rows::schema_queries(table, rows) {
+        schema.push(shell.look_up_live(query)?.rows.into_iter().map(cells).collect());
+    }
+
+    let is_quiet = flags.quiet;
+    let mut plan = None;
+    execute(shell, flags, async |context| {
+        plan = rows::plan(context, path, table, rows, schema).await?;
+        Ok(())
+    })?;
+    let Some(mut plan) = plan else { return Ok(()) };
+
+    let statements = std::mem::take(&mut plan.statements);
+    let unchanged = shell.run_import(statements).map_err(|(index, failure)| Failure {
+        message: format!("{}: {}", plan.location(index), failure.message),
+        ..failure
+    })?;
+    if !is_quiet {
+        shell.say(&plan.summary(unchanged));
+    }
+    Ok(())
 }
 
 /// Completion candidates: the flags if `word` starts like one, otherwise the values of the flag before it.

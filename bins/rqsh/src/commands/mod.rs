@@ -9,6 +9,7 @@ pub(crate) mod edit;
 mod help;
 mod history;
 pub(crate) mod import;
+mod param;
 mod passages;
 pub(crate) mod queries;
 mod rqlite;
@@ -24,7 +25,8 @@ use rq_terminal::failure::Failure;
 
 use self::arguments::{Arguments, Handler, not_applicable};
 use crate::{
-    catalog::{CLUSTER_COMMANDS, CommandId, DATA_COMMANDS, find},
+    catalog::{CLUSTER_COMMANDS, Command, CommandId, DATA_COMMANDS, find},
+    order::Dependence,
     shell::Shell,
 };
 
@@ -42,12 +44,32 @@ pub(crate) fn run(shell: &mut Shell, line: &str) -> Result<(), Failure> {
         _ => name,
     })?;
     let loads = DATA_COMMANDS.contains(&command.name);
-    if loads && shell.session.transaction.is_some() {
+    if loads && command.id != CommandId::Import && shell.session.transaction.is_some() {
         return Err(not_applicable(&format!(
             ".{} cannot be part of a transaction; COMMIT or ROLLBACK ends the one that is open",
             command.name
         )));
     }
+    if matches!(command.id, CommandId::Dump | CommandId::Backup) {
+        shell.expect_no_pending_writes(command.name)?;
+    }
+
+    // A script that continues after an error needs the command too, for example to end a redirection.
+    match shell.run_earlier(Dependence::of(command.id, rest)) {
+        Err(failure) if shell.options.stops_on_error || shell.is_stopped_by(&failure) => {
+            Err(failure)
+        }
+        earlier => earlier.and(dispatch(shell, command, name, rest)),
+    }
+}
+
+/// Parses the arguments of a command, which the user has typed as `name`, and calls its handler.
+fn dispatch(
+    shell: &mut Shell,
+    command: &'static Command,
+    name: &str,
+    rest: &str,
+) -> Result<(), Failure> {
     if shell.invocation.is_rqlite
         && !shell.invocation.is_interactive
         && let Some(done) = rqlite::run(shell, command.name, rest.trim())
@@ -55,7 +77,8 @@ pub(crate) fn run(shell: &mut Shell, line: &str) -> Result<(), Failure> {
         return done;
     }
     let arguments = Arguments::parse(command, name, rest.trim())?;
-    if shell.options.is_read_only && (loads || CLUSTER_COMMANDS.contains(&command.name)) {
+    let writes = DATA_COMMANDS.contains(&command.name) || CLUSTER_COMMANDS.contains(&command.name);
+    if shell.options.is_read_only && writes {
         return Err(not_applicable("the shell is read-only (--read-only)"));
     }
     handler(command.id)(shell, &arguments)
@@ -76,7 +99,7 @@ fn handler(id: CommandId) -> Handler {
         CommandId::Read => run::read,
         CommandId::At => run::at,
         CommandId::Explain => run::explain,
-        CommandId::Param => run::param,
+        CommandId::Param => param::param,
         CommandId::Tx => run::tx,
         CommandId::Edit => edit::edit,
         CommandId::Batch => batch::batch,

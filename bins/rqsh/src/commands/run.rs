@@ -101,40 +101,6 @@ pub(super) fn explain(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
     shell.target.finish()
 }
 
-/// `.param`.
-pub(super) fn param(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    let words: Vec<_> = arguments.words.iter().map(String::as_str).collect();
-    let plain = |name: &str| {
-        let wrong = || arguments.wrong(&format!("{name:?} is not a valid parameter name"));
-        parameters::name(name).map(str::to_owned).ok_or_else(wrong)
-    };
-    match words.as_slice() {
-        [] | ["list"] => {
-            let mut text = String::new();
-            for (name, value) in &shell.session.parameters {
-                text.push_str(&format!("{name} = {}\n", parameters::show(value)));
-            }
-            return print(text.as_bytes());
-        }
-        ["set", name, ..] if words.len() > 2 => {
-            // Take the value from the unparsed text, because its quotes mark it as a string.
-            let after = arguments.rest.split_once("set").map_or("", |(_, rest)| rest).trim_start();
-            let text = after.strip_prefix(name).unwrap_or(words[2]).trim();
-            shell.session.parameters.insert(plain(name)?, parameters::value(text));
-        }
-        ["unset", name] => {
-            if shell.session.parameters.remove(&plain(name)?).is_none() {
-                return Err(not_applicable(&format!("parameter {name} is not set")));
-            }
-        }
-        // In sqlite3 this creates the table of parameters.
-        ["init"] => {}
-        ["clear"] => shell.session.parameters.clear(),
-        _ => return Err(arguments.wrong("invalid arguments")),
-    }
-    Ok(())
-}
-
 /// `.tx`.
 pub(super) fn tx(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let words: Vec<_> = arguments.words.iter().map(String::as_str).collect();

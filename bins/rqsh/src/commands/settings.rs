@@ -84,10 +84,8 @@ pub(super) fn mode(shell: &mut Shell, arguments: &Arguments<'_>) -> CommandResul
         }
         shell.options.style.table.clone_from(table);
     }
-    // As in sqlite3, do not carry the list mode's separator over to CSV.
-    if mode == Mode::Csv {
-        shell.options.style.separator = None;
-    }
+    // As in sqlite3, each mode begins with its own separator.
+    shell.options.style.separator = None;
     shell.options.style.mode = mode;
     shell.options.is_mode_chosen = true;
     Ok(())
@@ -309,6 +307,12 @@ pub(super) fn output(shell: &mut Shell, arguments: &Arguments<'_>) -> CommandRes
     if arguments.words.is_empty() || arguments.words == ["stdout"] || arguments.words == ["-"] {
         return shell.target.reset(shell.options.pager.clone());
     }
+    // The versions of sqlite3 disagree on what this does.
+    if arguments.words == ["off"] {
+        return Err(arguments.wrong(
+            ".output stdout ends the redirection, .mode off discards results, and ./off is a file",
+        ));
+    }
     shell.target.redirect(&arguments.path()?, false)
 }
 
@@ -378,7 +382,10 @@ pub(super) fn last(shell: &mut Shell, arguments: &Arguments<'_>) -> CommandResul
     let Some(saved) = &shell.last.result else {
         return Err(not_applicable("there is no result yet"));
     };
-    let style = Style { mode, ..shell.options.style.clone() };
+    let mut style = Style { mode, ..shell.options.style.clone() };
+    if mode != shell.options.style.mode {
+        style.separator = None;
+    }
     let mut layout = output::layout(&style, saved.columns.clone(), None);
     let mut write = || {
         layout.begin(&mut shell.target)?;

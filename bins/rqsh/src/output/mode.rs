@@ -86,7 +86,7 @@ pub(crate) struct Style {
     pub(crate) null: Option<String>,
     /// Whether to print column names, in modes where they are optional.
     pub(crate) has_header: bool,
-    /// The separator in the modes `list` and `csv`; `None` uses the mode's default.
+    /// The separator in the modes `list`, `csv`, `tsv` and `quote`; `None` uses the mode's default.
     pub(crate) separator: Option<String>,
     /// The table name in `insert` mode.
     pub(crate) table: String,
@@ -125,8 +125,12 @@ impl Style {
         }
     }
 
-    /// The separator in the modes `list` and `csv`.
+    /// The separator in the modes `list`, `csv`, `tsv` and `quote`.
     pub(crate) fn separator(&self) -> &str {
-        self.separator.as_deref().unwrap_or(if self.mode == Mode::Csv { "," } else { "|" })
+        self.separator.as_deref().unwrap_or(match self.mode {
+            Mode::Csv | Mode::Quote => ",",
+            Mode::Tsv => "\t",
+            _ => "|",
+        })
     }
 }

@@ -61,8 +61,13 @@ enum Destination {
     Program(Child, String),
 }
 
-/// The standard output or error, if `path` names the file that it is redirected to, as `/dev/stdout` does.
-fn standard_stream(path: &str) -> Option<File> {
+/// The standard output or error, if `path` is `stdout` or `stderr`, or names the file that the stream is redirected to.
+pub(crate) fn standard_stream(path: &str) -> Option<File> {
+    match path {
+        "stdout" => return io::stdout().as_fd().try_clone_to_owned().map(File::from).ok(),
+        "stderr" => return io::stderr().as_fd().try_clone_to_owned().map(File::from).ok(),
+        _ => {}
+    }
     let named = Path::new(path).metadata().ok().filter(|it| it.is_file())?;
     let streams =
         [io::stdout().as_fd().try_clone_to_owned(), io::stderr().as_fd().try_clone_to_owned()];
@@ -114,6 +119,11 @@ impl Target {
             return Ok(());
         }
         std::mem::replace(&mut self.persistent, place).close()
+    }
+
+    /// Whether `.once` is waiting for the next result.
+    pub(crate) fn has_once(&self) -> bool {
+        self.once.is_some()
     }
 
     /// Starts withholding output until [`Self::release`].

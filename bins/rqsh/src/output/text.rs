@@ -42,13 +42,13 @@ impl Text {
     }
 
     fn object(&self, line: &mut Vec<u8>, row: &[Cell]) {
-        let mut before = b'{';
+        let mut before = if self.style.is_exact { exact::OBJECT_START } else { "{" };
         for (key, cell) in self.keys.iter().zip(row) {
-            line.push(before);
+            line.extend_from_slice(before.as_bytes());
             line.extend_from_slice(key.as_bytes());
             line.push(b':');
             self.json(line, cell);
-            before = b',';
+            before = ",";
         }
         line.push(b'}');
     }
@@ -69,8 +69,7 @@ impl Text {
     /// The delimiter, if the mode is `csv` or `tsv` and the output is exact.
     fn exact_separator(&self) -> Option<&str> {
         match self.style.mode {
-            Mode::Csv if self.style.is_exact => Some(self.style.separator()),
-            Mode::Tsv if self.style.is_exact => Some("\t"),
+            Mode::Csv | Mode::Tsv if self.style.is_exact => Some(self.style.separator()),
             _ => None,
         }
     }
@@ -154,8 +153,8 @@ impl Text {
         format!("<tr>{}</tr>\n", row.iter().map(cell).collect::<String>())
     }
 
-    fn literals(&self, row: &[Cell]) -> String {
-        row.iter().map(literal).collect::<Vec<_>>().join(",")
+    fn literals(row: &[Cell], between: &str) -> String {
+        row.iter().map(literal).collect::<Vec<_>>().join(between)
     }
 
     fn list(&self, line: &mut Vec<u8>, cell: &Cell) {
@@ -195,7 +194,7 @@ impl Text {
                 return line.push(b'\n');
             }
             Mode::Csv => return self.join(line, row, self.style.separator(), Self::csv),
-            Mode::Tsv => return self.join(line, row, "\t", Self::tsv),
+            Mode::Tsv => return self.join(line, row, self.style.separator(), Self::tsv),
             Mode::List => return self.join(line, row, self.style.separator(), Self::list),
             Mode::Line if is_first => self.line(row),
             Mode::Line => format!("\n{}", self.line(row)),
@@ -203,9 +202,9 @@ impl Text {
                 let names: Vec<_> =
                     self.columns.iter().map(|column| quote_identifier(&column.name)).collect();
                 let (table, names) = (quote_identifier(&self.style.table), names.join(","));
-                format!("INSERT INTO {table}({names}) VALUES({});\n", self.literals(row))
+                format!("INSERT INTO {table}({names}) VALUES({});\n", Self::literals(row, ","))
             }
-            Mode::Quote => self.literals(row) + "\n",
+            Mode::Quote => Self::literals(row, self.style.separator()) + "\n",
             Mode::Html => self.html(row),
             Mode::Off | Mode::Box | Mode::Table | Mode::Column | Mode::Markdown => return,
         };

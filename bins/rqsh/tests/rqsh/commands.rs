@@ -107,7 +107,7 @@ fn the_timer_prints_a_breakdown() {
 fn queued_statements_can_be_edited_and_saved() {
     let (home, node) = (home(), node());
     let script = ".param set a 1\nBEGIN; DELETE FROM t WHERE a = :a; DELETE FROM u;\n.param set a 'x'\n\
-                  INSERT INTO t VALUES (:a);\n.tx\n.tx drop 2\n.tx list\n.tx save kept.sql\nROLLBACK;";
+                  INSERT INTO t VALUES (:a);\n.tx\n.tx drop 2\n.tx list\n.tx save kept.sql\n.tx drop 1\n.tx drop 1\nROLLBACK;";
     let ended = run(&home, &[&node.address], script);
     let (first, last) = ("DELETE FROM t WHERE a = :a;", "INSERT INTO t VALUES (:a);");
     let listed = format!("1: {first}\n2: DELETE FROM u;\n3: {last}\n1: {first}\n2: {last}\n");

@@ -436,7 +436,7 @@ fn rows_are_imported_as_rqctl_loads_them() {
         (".import rows.csv t --profile elsewhere", 2),
         (".import rows.csv t --nosuch", 2),
         (".import rows.csv t --host elsewhere", 2),
-        ("BEGIN;\n.import rows.csv t", 2),
+        ("BEGIN;\n.import rows.csv t", 12),
         (".import nowhere.csv t", 9),
     ] {
         let ended = run(&home, &[&node.address, "-c", text], "");

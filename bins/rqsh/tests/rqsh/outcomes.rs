@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use serde_json::{Value, json};
 
 use crate::{
-    home, node, run, sent,
+    home, run, sent,
     server::{Server, http_response},
 };
 
@@ -17,6 +17,9 @@ fn rqlite() -> (Server, Arc<Mutex<Vec<String>>>) {
     let committed = Arc::new(Mutex::new(Vec::new()));
     let database = Arc::clone(&committed);
     let server = Server::start(move |seen| {
+        if seen.line.starts_with("POST /v3/") {
+            return http_response("404 Not Found", "");
+        }
         let is_request = seen.line.starts_with("POST /db/request");
         if !is_request && !seen.line.starts_with("POST /db/execute") {
             return http_response("200 OK", r#"{"results":[]}"#);
@@ -137,9 +140,20 @@ fn a_rejected_savepoint_fails_its_transaction() {
 }
 
 #[test]
-fn a_rollback_in_a_script_says_that_its_queries_did_not_run() {
-    let ended = run(&home(), &[&node().address], "BEGIN; DELETE FROM t; SELECT 1; ROLLBACK;");
-    assert!(ended.code == Some(0) && ended.stderr.contains("printed no rows"), "{ended:?}");
+fn a_script_that_needs_an_open_transaction_is_refused_on_rqlite() {
+    let (server, committed) = rqlite();
+    for (script, code) in [
+        ("BEGIN; INSERT INTO t VALUES (1); SELECT 1; ROLLBACK;", 12),
+        ("BEGIN;\n.output a\nSELECT 1;\n.output stdout\nINSERT INTO t VALUES (1); COMMIT;", 12),
+        ("BEGIN; INSERT INTO t VALUES (1);\n.import a.csv t\nCOMMIT;", 12),
+        ("BEGIN; DELETE FROM nope; ROLLBACK;", 3),
+        ("BEGIN; INSERT INTO t VALUES (1); ROLLBACK;", 0),
+    ] {
+        let ended = run(&home(), &[&server.address, "--keep-going"], script);
+        assert_eq!((ended.code, committed.lock().unwrap().len()), (Some(code), 0), "{ended:?}");
+    }
+    let script = "BEGIN; INSERT INTO t VALUES (1);\n.print a\n.once a\nSELECT 1; COMMIT;";
+    assert_eq!(run(&home(), &[&server.address], script).code, Some(0));
 }
 
 #[test]
