@@ -20,7 +20,7 @@ pub(crate) enum Dependence {
     Results,
     /// It reads the schema.
     Schema,
-    /// It reads rows, or must not run after a statement has failed.
+    /// It runs a program, which must not happen after a statement has failed.
     Everything,
 }
 
@@ -29,9 +29,15 @@ impl Dependence {
     pub(crate) fn of(command: CommandId, arguments: &str) -> Self {
         use CommandId as Id;
         match command {
-            Id::Shell | Id::Edit | Id::Describe | Id::Lint => Self::Everything,
+            Id::Shell | Id::Edit => Self::Everything,
             Id::Read if arguments.contains('|') => Self::Everything,
-            Id::Tables | Id::Schema | Id::Indexes | Id::Fkey | Id::Explain => Self::Schema,
+            Id::Tables
+            | Id::Schema
+            | Id::Indexes
+            | Id::Fkey
+            | Id::Explain
+            | Id::Describe
+            | Id::Lint => Self::Schema,
             // `.param`, `.read` and `.import` ask for what they need.
             Id::Param | Id::Read | Id::Import => Self::Nothing,
             Id::Tx | Id::Exit | Id::Bail | Id::Echo | Id::Timeout | Id::Log | Id::Connect => {

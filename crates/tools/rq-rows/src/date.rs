@@ -1,6 +1,6 @@
 //! Parses dates and times in their common spellings, and converts them to that of SQLite.
 
-use std::str::FromStr;
+use std::{ops::Range, str::FromStr};
 
 use jiff::{
     Timestamp,
@@ -147,7 +147,7 @@ fn spell(parsed: &BrokenDownTime) -> Option<String> {
     if parsed.year().is_none() && parsed.month().is_none() && parsed.day().is_none() {
         let offset = parsed.offset().and_then(|_| parsed.to_string("%:z").ok());
         let time = format!("{}{}", parsed.to_time().ok()?, offset.unwrap_or_default());
-        return is_sqlite_time(&time).then_some(time);
+        return is_sqlite_time(time.as_bytes()).then_some(time);
     }
     let mut moment = parsed.to_datetime().ok()?;
     if let Some(offset) = parsed.offset() {
@@ -166,45 +166,60 @@ pub fn may_be_compact_date(number: &str) -> bool {
 
 /// Whether SQLite's date functions read a text that is not a number. Follows `parseDateOrTime` in SQLite's `date.c`.
 pub fn is_read_by_sqlite(text: &str) -> bool {
-    let unsigned = text.strip_prefix('-').unwrap_or(text);
-    let after_date = field(unsigned, "", 4, 0..=9999)
-        .and_then(|rest| field(rest, "-", 2, 1..=12))
-        .and_then(|rest| field(rest, "-", 2, 1..=31));
-    match after_date.map(|rest| rest.trim_start_matches([' ', '\t', 'T'])) {
-        Some(time) => time.is_empty() || is_sqlite_time(time),
-        None => is_sqlite_time(text) || text.eq_ignore_ascii_case("now"),
+    let bytes = text.as_bytes();
+    let unsigned = if let [b'-', rest @ ..] = bytes { rest } else { bytes };
+    let after_date = match unsigned {
+        [b'0'..=b'9', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9', b'-', rest @ ..] => {
+            skip_pair(rest, b'-', 1..13, 1..32)
+        }
+        _ => None,
+    };
+    let Some(mut time) = after_date else {
+        return is_sqlite_time(bytes) || text.eq_ignore_ascii_case("now");
+    };
+    while let [b' ' | b'\t' | b'T', rest @ ..] = time {
+        time = rest;
     }
+    time.is_empty() || is_sqlite_time(time)
 }
 
 /// Whether a text is `HH:MM[:SS[.SSS]]`, with an optional `Z` or `±HH:MM`.
-fn is_sqlite_time(text: &str) -> bool {
-    let after_minute = |text, hours| field(field(text, "", 2, 0..=hours)?, ":", 2, 0..=59);
-    let Some(mut rest) = after_minute(text, 24) else { return false };
-    if let Some(after_second) = field(rest, ":", 2, 0..=59) {
-        let fraction = field(after_second, ".", 1, 0..=9);
-        rest =
-            fraction.map_or(after_second, |it| it.trim_start_matches(|c: char| c.is_ascii_digit()));
+fn is_sqlite_time(text: &[u8]) -> bool {
+    let Some(mut rest) = skip_pair(text, b':', 0..25, 0..60) else { return false };
+    if let [b':', b'0'..=b'5', b'0'..=b'9', after @ ..] = rest {
+        rest = after;
+        if let [b'.', b'0'..=b'9', fraction @ ..] = rest {
+            rest = &fraction[fraction.iter().take_while(|it| it.is_ascii_digit()).count()..];
+        }
     }
 
     // The hour 24 only means the end of a day.
-    let time = &text[..text.len() - rest.len()];
-    if time.strip_prefix("24").is_some_and(|it| it.contains(|c| ('1'..='9').contains(&c))) {
+    if let [b'2', b'4', smaller @ ..] = &text[..text.len() - rest.len()]
+        && smaller.iter().any(|it| matches!(it, b'1'..=b'9'))
+    {
         return false;
     }
-    let zone = rest.trim_ascii();
-    matches!(zone, "" | "Z" | "z")
-        || zone.strip_prefix(['+', '-']).and_then(|it| after_minute(it, 14)) == Some("")
+    match rest.trim_ascii() {
+        [] | [b'Z' | b'z'] => true,
+        [b'+' | b'-', offset @ ..] => matches!(skip_pair(offset, b':', 0..15, 0..60), Some([])),
+        _ => false,
+    }
 }
 
-/// Skips a prefix and a number with exactly `digits` digits, and returns the rest.
-fn field<'a>(
-    text: &'a str,
-    prefix: &str,
-    digits: usize,
-    range: std::ops::RangeInclusive<u16>,
-) -> Option<&'a str> {
-    let (number, rest) = text.strip_prefix(prefix)?.split_at_checked(digits)?;
-    (!number.starts_with('+') && range.contains(&number.parse().ok()?)).then_some(rest)
+/// Skips two numbers of two digits each, if they have this separator and are in these ranges. Returns the rest.
+fn skip_pair(text: &[u8], separator: u8, first: Range<u8>, second: Range<u8>) -> Option<&[u8]> {
+    let is_in = |digits: [u8; 2], range: Range<u8>| match digits {
+        [tens @ b'0'..=b'9', ones @ b'0'..=b'9'] => {
+            let number = (tens - b'0') * 10 + (ones - b'0');
+            range.start <= number && number < range.end
+        }
+        _ => false,
+    };
+    let [first_tens, first_ones, between, tens, ones, ref rest @ ..] = *text else { return None };
+    let is_valid = between == separator
+        && is_in([first_tens, first_ones], first)
+        && is_in([tens, ones], second);
+    is_valid.then_some(rest)
 }
 
 #[cfg(test)]

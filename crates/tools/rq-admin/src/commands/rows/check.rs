@@ -15,7 +15,7 @@ use super::{
     job::{Job, failure, invalid},
     keys::Keys,
     notes,
-    stats::{ColumnStats, Tally},
+    stats::{ColumnStats, Tally, truth},
     table::{Column, Kind, Origin, Table},
     walk::{Record, Walk},
 };
@@ -155,13 +155,15 @@ impl Found {
             let found = &mut self.columns[*index];
             let may_be_invalid = if column.kind == Kind::Date {
                 !column.dates.note(&mut self.dates[*index], value, record.line)
+            } else if column.kind == Kind::Truth {
+                matches!(value, Value::Text(text) if truth(text).is_none())
             } else if let Some((_, number)) = record.rounded.iter().find(|(it, _)| it == index) {
                 found.note_rounded(number, record.line);
                 false
             } else {
                 // A string for a numeric column is read as a number in every format.
                 found.note(value, record.line, job.form.is_typed() && !column.is_numeric());
-                column.kind == Kind::Truth || column.is_numeric() && found.strings.count > 0
+                column.is_numeric() && found.strings.count > 0
             };
             if !may_be_invalid || job.rows.rejects.is_some() {
                 continue;

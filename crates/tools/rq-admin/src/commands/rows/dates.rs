@@ -42,6 +42,11 @@ pub(super) struct DateStats {
 
 impl Dates {
     fn meaning(&self, text: &str) -> Meaning {
+        let is_read_by_sqlite = date::is_read_by_sqlite(text);
+        if is_read_by_sqlite && self.formats.is_empty() {
+            return Meaning::Unchanged;
+        }
+
         let number = text.trim();
         let is_number =
             number.ends_with(|c: char| c.is_ascii_digit()) && number.parse::<f64>().is_ok();
@@ -58,7 +63,7 @@ impl Dates {
             is_expected_to_match |= pattern.chars().all(|c| c == '%' || c.is_ascii_alphabetic());
         }
 
-        if self.formats.contains(&DateFormat::Keep) || date::is_read_by_sqlite(text) {
+        if self.formats.contains(&DateFormat::Keep) || is_read_by_sqlite {
             return Meaning::Unchanged;
         }
         if is_number {

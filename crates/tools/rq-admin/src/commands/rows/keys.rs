@@ -96,13 +96,16 @@ impl Keys {
 
     /// Whether the table could accept this row twice, because the row has NULL in every key. NULL equals nothing there.
     fn admits_twice(&self, table: &Table, cells: &[(usize, Value)]) -> bool {
+        if self.keys.is_empty() {
+            return false;
+        }
         let has_value = |name: &String| {
             cells
                 .iter()
                 .any(|(it, value)| table.columns[*it].name == *name && *value != Value::Null)
         };
         let mut complete = self.keys.iter().filter(|(name, _)| !self.partial.contains(*name));
-        !self.keys.is_empty() && !complete.any(|(_, columns)| columns.iter().all(has_value))
+        !complete.any(|(_, columns)| columns.iter().all(has_value))
     }
 
     /// The condition that the table has no row that equals this one in all imported columns. `values` are the row's

@@ -160,7 +160,7 @@ impl ColumnStats {
         if exact::is_escaped(text) {
             self.escaped.add(text, line);
         }
-        if text.len() == 1 && truth(text).is_some() {
+        if text.len() == 1 && truth(text.as_bytes()).is_some() {
             self.truth_letters.add(text, line);
         }
         if postgres_bytes(text.as_bytes()).is_some() {
@@ -296,9 +296,16 @@ impl ColumnStats {
 }
 
 /// Parses `true` and `false`, and PostgreSQL's `t` and `f`.
-pub(super) fn truth(text: &str) -> Option<bool> {
-    let spellings = [("true", true), ("t", true), ("false", false), ("f", false)];
-    spellings.into_iter().find(|(word, _)| word.eq_ignore_ascii_case(text)).map(|(_, value)| value)
+pub(super) fn truth(text: &[u8]) -> Option<bool> {
+    match text {
+        [b't' | b'T', rest @ ..] if rest.is_empty() || rest.eq_ignore_ascii_case(b"rue") => {
+            Some(true)
+        }
+        [b'f' | b'F', rest @ ..] if rest.is_empty() || rest.eq_ignore_ascii_case(b"alse") => {
+            Some(false)
+        }
+        _ => None,
+    }
 }
 
 /// Parses bytes as PostgreSQL exports them, such as `\x00ff`.

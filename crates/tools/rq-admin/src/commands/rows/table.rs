@@ -243,7 +243,7 @@ impl Column {
             return Ok(exact::number(&text).unwrap_or(value));
         }
         if self.kind == Kind::Truth {
-            let truth = truth(text.trim()).map(|is_true| Value::Integer(is_true.into()));
+            let truth = truth(bytes.trim_ascii()).map(|is_true| Value::Integer(is_true.into()));
             let converted = truth.or_else(|| exact::number(text.trim()));
             return converted.map_or_else(|| self.unreadable(value, is_mixed), Ok);
         }
