@@ -46,7 +46,7 @@
 //! | [`state_machine`] | `engine` and `apply` apply entries; `progress` tracks their position; `parking` stops at an entry that cannot be applied; `cdc` and `history` record row changes; `backup` creates backups |
 //! | [`replication`] | `raft` replicates the log; `rpc` finds the leader and carries other requests; `snapshot` sends a database; `stores` opens the data directory |
 //! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `history` searches and undoes writes; `hosting` serves the mounts and directories of applications, and `kind` keeps SQL away from those directories |
-//! | [`control`] | `cluster` manages the members; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `cancelling` ends a long write; `maintenance` checkpoints, purges the log and watches the disk |
+//! | [`control`] | `cluster` manages the members; `probes` requests their state; `leadership` decides who leads; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `cancelling` ends a long write; `maintenance` checkpoints and purges the log |
 //! | [`api`] | `node` opens, closes, reports status and dispatches requests; `session` is a client's connection |
 //!
 //! # Invariants
@@ -103,9 +103,9 @@ pub use control::cancelling::CancelError;
 pub use control::cluster::conditional::{MemberChange, VersionedMembers};
 pub use control::cluster::formation::{Directory, Formation, Lookup};
 pub use control::cluster::inspection::{DirectoryContents, NextEntry};
-pub use control::cluster::latency::LatencyWarning;
 pub use control::cluster::recovery::{RecoveryBase, check_peers_file, recovery_bases};
 pub use control::local_time::LocalTimeStatus;
+pub use control::probes::latency::LatencyWarning;
 pub use replication::raft::latency::Latency;
 pub use replication::rpc::forward::Route;
 pub use replication::rpc::relay::{RelayStep, RelayedChunk, RelayedRequest};

@@ -4,7 +4,7 @@
 //! threads and the machine's disk. With simulated ones a whole node runs on one thread from one
 //! seed, and a failing run can be repeated.
 
-use std::{cell::RefCell, fmt::Debug, sync::Arc};
+use std::{cell::RefCell, fmt::Debug, sync::Arc, time::Duration};
 
 use rq_storage::{Execution, Files, RealFiles};
 use rq_transport::{Network, NoNetwork};
@@ -81,6 +81,13 @@ impl Environment {
     /// [`Self::sqlite`], as this node announces it beside its rules.
     pub(crate) fn sqlite_field(&self) -> u32 {
         self.sqlite().encode(self.rules)
+    }
+
+    /// A random duration below `limit`.
+    pub(crate) fn random_below(&self, limit: Duration) -> Duration {
+        let mut bytes = [0; 4];
+        self.entropy.fill(&mut bytes);
+        limit.mul_f64(f64::from(u32::from_le_bytes(bytes)) / f64::from(u32::MAX))
     }
 }
 

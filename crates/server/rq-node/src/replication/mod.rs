@@ -5,10 +5,11 @@ pub(crate) mod rpc;
 pub(crate) mod snapshot;
 pub(crate) mod stores;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use rq_api::disk::ApplyState;
 
+use self::{raft::change::RaftMember, rpc::message::Metadata};
 use crate::state_machine::health::Health;
 
 /// What this layer offers to the higher ones.
@@ -26,6 +27,17 @@ pub(crate) struct ReplicationLayer {
 }
 
 impl ReplicationLayer {
+    /// Requests what a member reports about itself; `None` if that member does not respond.
+    pub(crate) async fn report_of(
+        &self,
+        member: &RaftMember,
+        timeout: Duration,
+    ) -> Option<Metadata> {
+        let address = self.router.base.identity.address(member.raft_id, &member.peer.raft_addr);
+        let report = self.client.metadata(&address, timeout).await.ok()?;
+        (report.raft_id == member.raft_id).then_some(report)
+    }
+
     /// Whether this node can apply writes. Other members and the tools rely on this state.
     pub(crate) fn apply_state(&self, health: &Health) -> ApplyState {
         match self.receiver.obstacle(health.progress.applied().index) {

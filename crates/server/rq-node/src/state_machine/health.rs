@@ -10,7 +10,7 @@
 //! | Does a fault keep entries from being applied? | [`Health::apply_fault`] |
 //! | May the data lack acknowledged writes? | [`Health::falls_behind`] |
 //! | May the leader's jobs wait for this node? | [`Health::apply_state`] |
-//! | Should another node be the leader? | [`Health::disk`] |
+//! | Does the disk accept writes? | [`Health::disk`] |
 //!
 //! `api/node/readiness.rs` combines these answers with the state of the cluster, and so decides
 //! whether the node can serve clients.
@@ -39,6 +39,7 @@ pub(crate) struct Health {
     pub(crate) gauge: Arc<DiskGauge>,
     pub(crate) damage: DamageRecord,
     stopping: AtomicBool,
+    is_retired: AtomicBool,
     rejects_reads: AtomicBool,
     is_outvoted: AtomicBool,
     awaits_copy: AtomicBool,
@@ -110,6 +111,7 @@ impl Health {
             gauge,
             damage: DamageRecord::default(),
             stopping: AtomicBool::new(false),
+            is_retired: AtomicBool::new(false),
             rejects_reads: AtomicBool::new(false),
             is_outvoted: AtomicBool::new(false),
             awaits_copy: AtomicBool::new(false),
@@ -251,6 +253,15 @@ impl Health {
 
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn retire(&self) {
+        self.is_retired.store(true, Ordering::Release);
+    }
+
+    /// Whether Raft was stopped on purpose, because this node was removed from its cluster.
+    pub(crate) fn is_retired(&self) -> bool {
+        self.is_retired.load(Ordering::Acquire)
     }
 
     /// The state of the disk, as of the last check.

@@ -417,9 +417,12 @@ impl Node {
                 Box::pin(checks.send_for_repair(raft_id, index)).await.map(RpcResponse::Done)
             }
             RpcRequest::Remove(name) => membership.remove_here(&name).await.map(RpcResponse::Done),
-            RpcRequest::StepDown(StepDown { target }) => {
-                membership.step_down_here(target.as_deref()).await.map(RpcResponse::Done)
-            }
+            RpcRequest::StepDown(StepDown { target }) => inner
+                .control
+                .leadership
+                .step_down_here(target.as_deref())
+                .await
+                .map(RpcResponse::Done),
             RpcRequest::SetVote(SetVote { name, votes }) => {
                 membership.set_vote_here(&name, votes).await.map(RpcResponse::Done)
             }

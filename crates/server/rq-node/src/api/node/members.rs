@@ -79,7 +79,7 @@ impl Node {
         self.inner().replication.router.leader_missed.notified().await;
     }
 
-    /// Transfers leadership to `target`, or to the member with the longest log. Returns once that member is the leader.
+    /// Transfers leadership to `target`, or to the best voter. Returns once that member is the leader.
     ///
     /// # Errors
     /// No leader, no permission on the leader, or no eligible successor.
@@ -94,7 +94,7 @@ impl Node {
         inner
             .replication
             .router
-            .change_on_leader(route, request, inner.control.membership.step_down_here(target))
+            .change_on_leader(route, request, inner.control.leadership.step_down_here(target))
             .await
     }
 

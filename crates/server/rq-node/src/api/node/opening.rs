@@ -36,17 +36,14 @@ use crate::{
     },
     control::local_time,
     control::{
-        cluster::{
-            address, drains, early_election, failover, latency, leader_watch, link_watch,
-            member_watch, quorum_watch, recovery,
-        },
+        cluster::{address, drains, leader_watch, member_watch, quorum_watch, recovery},
         consistency::{
             self,
             repair::{Installers, RepairInbox},
         },
         damage,
-        maintenance::{disk_watch, periodic},
-        skipping,
+        maintenance::periodic,
+        probes, skipping,
     },
     replication::{
         ReplicationLayer,
@@ -94,15 +91,12 @@ impl Node {
         tokio::spawn(leader_watch::observe(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(member_watch::maintain(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(drains::watch(Arc::downgrade(&inner.control.membership)));
-        tokio::spawn(disk_watch::watch(Arc::downgrade(&inner.control.maintainer)));
         tokio::spawn(local_time::watch(Arc::downgrade(&inner.control.maintainer)));
         tokio::spawn(address::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(quorum_watch::watch(Arc::downgrade(&inner.control.membership)));
-        tokio::spawn(failover::watch(Arc::downgrade(&inner.control.membership)));
-        tokio::spawn(link_watch::watch(Arc::downgrade(&inner.control.membership)));
-        tokio::spawn(early_election::watch(Arc::downgrade(&inner.control.membership)));
+        inner.control.leadership.spawn_tasks();
         inner.serving.hosting.spawn_tasks();
-        tokio::spawn(latency::watch(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(probes::watch(Arc::downgrade(&inner.control.probes)));
         tokio::spawn(skipping::watch(Arc::downgrade(&inner.control.checks)));
         tokio::spawn(skipping::obtain_fence(
             Arc::downgrade(&inner.control.checks),

@@ -93,12 +93,12 @@ impl Node {
 
     /// The round-trip time and clock skew of each other member that this node has measured, sorted by node ID.
     pub fn latencies(&self) -> Vec<(String, Latency)> {
-        self.inner().control.membership.latencies(1)
+        self.inner().control.probes.latencies(1)
     }
 
     /// Warnings about a round-trip time that is too large for the Raft timeouts, and about clock skew.
     pub fn latency_warnings(&self) -> Vec<LatencyWarning> {
-        self.inner().control.membership.latency_warnings()
+        self.inner().control.probes.latency_warnings()
     }
 
     /// The broken links of this node, and of the members that it reaches.
@@ -261,7 +261,7 @@ impl Inner {
             return (Contact { member, leads, reached: Ok(reached), differing: None }, Some(own));
         }
         let (mut reached, mut response) = (Err(PeerFailure::default()), None);
-        let prober = self.control.membership.prober();
+        let prober = self.control.probes.prober();
         let address = &member.raft_addr;
         for _ in 0..=retries {
             let began = Instant::now();

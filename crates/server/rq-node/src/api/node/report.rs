@@ -11,7 +11,6 @@ use crate::{
     SettingsStatus, Status, TransferStatus,
     api::node::{Inner, Node},
     base::{
-        disk_state::DiskState,
         error_codes::ErrorCodes,
         observe::{clients::Client, histogram::Times, metrics::WriteTimes},
     },
@@ -99,7 +98,7 @@ impl Node {
             apply_state: inner.replication.apply_state(&inner.state.health),
             disk_users: inner.state.disk_users(&inner.base.options.directory),
             temporary_bytes: inner.state.space.temporary_bytes(),
-            lagging_voters: inner.control.membership.lagging_voters(),
+            lagging_voters: inner.control.probes.lagging_voters(),
             snapshot_error: inner.replication.receiver.recent_failure(),
             replaced_database: inner.control.checks.replaced_database(),
             settings: inner.settings_status(),
@@ -349,15 +348,11 @@ impl Inner {
     pub(crate) fn metadata(&self) -> Metadata {
         let view = self.replication.consensus.view();
         let last = self.replication.log.state().last;
-        // A node that has stopped accepts no entries either.
         let has_stopped = self.state.health.stop_reason().is_some();
         let links = &self.replication.consensus.links;
-        let lacks_majority = links.lacks_majority();
-        let disk =
-            if has_stopped || lacks_majority { DiskState::Stuck } else { self.state.health.disk() };
-        let may_lead = self.replication.consensus.may_lead(self.base.environment.sqlite());
+        let leadership = &self.control.leadership;
         let space = self.serving.hosting.space_report();
-        let may_lead = may_lead && space.is_none_or(Hosting::has_space_to_lead);
+        let lacks_hosting_space = space.is_some_and(|space| !Hosting::has_space_to_lead(space));
         let (membership_index, member_ids) = self.replication.consensus.committed_members();
         let refusals = if view.leads { self.refusals() } else { [].into() };
         self.state.space.gauge.measure();
@@ -374,7 +369,7 @@ impl Inner {
             leads: view.leads,
             last_term: last.map_or(0, |last| last.term),
             last_index: last.map_or(0, |last| last.index),
-            disk: disk.number(),
+            fitness: leadership.fitness(),
             settings: Some(self.base.write_limits.settings().into()),
             process: (!has_stopped).then_some(self.control.membership.process),
             free_bytes: self.state.space.gauge.free_bytes(),
@@ -382,7 +377,7 @@ impl Inner {
             is_damaged: self.state.health.damage.is_reported(),
             cannot_apply: self.replication.apply_state(&self.state.health).obstacle().is_some(),
             broken_links: links.messages(),
-            lacks_majority,
+            lacks_majority: links.lacks_majority(),
             log_hangs: self.state.health.log_hangs(),
             memory_bytes: Some(self.base.options.limits.memory_bytes),
             space,
@@ -399,8 +394,7 @@ impl Inner {
             checks: lock(&self.control.checks.checksums).clone(),
             clock_ms: Some(self.base.environment.clock.now_ms()),
             silent_term: self.replication.consensus.silent_term().filter(|_| !has_stopped),
-            // A node that would return the leadership at once must not attract it.
-            leader_priority: if may_lead { self.base.options.leader_priority } else { 0 },
+            leader_priority: leadership.reported_priority(lacks_hosting_space),
             applied_index: self.state.progress.applied().index,
             // Read after the applied index, so that no skipped entry appears as applied.
             parking: Some(Box::new(self.state.engine.parking.report())),

@@ -12,7 +12,9 @@ use crate::{
         ControlLayer,
         cluster::{Membership, candidates::Candidates},
         consistency::{Checks, repair::RepairInbox},
+        leadership::Leadership,
         maintenance::Maintainer,
+        probes::Probes,
     },
     replication::{ReplicationLayer, rpc::forward::Router},
     serving::{
@@ -154,14 +156,26 @@ impl LowerLayers {
             is_joining: AtomicBool::default(),
             joins: tokio::sync::Mutex::default(),
             leadership: Mutex::default(),
-            is_retired: AtomicBool::new(false),
             opened_at: tokio::time::Instant::now(),
             survivor: Mutex::default(),
-            awaited_entries: Mutex::default(),
-            write_lock: Arc::<WriteLock>::clone(&serving.transactions.lock),
             base: Arc::clone(base),
             state: Arc::clone(state),
             replication: Arc::clone(replication),
+        });
+        let probes = Arc::new(Probes {
+            awaited_entries: Mutex::default(),
+            survey: Mutex::default(),
+            base: Arc::clone(base),
+            state: Arc::clone(state),
+            replication: Arc::clone(replication),
+        });
+        let leadership = Arc::new(Leadership {
+            membership: Arc::clone(&membership),
+            probes: Arc::clone(&probes),
+            base: Arc::clone(base),
+            state: Arc::clone(state),
+            replication: Arc::clone(replication),
+            serving: Arc::clone(serving),
         });
         let checks = Arc::new(Checks {
             checksums: Mutex::default(),
@@ -178,7 +192,7 @@ impl LowerLayers {
             replication: Arc::clone(replication),
             serving: Arc::clone(serving),
         });
-        ControlLayer { membership, checks, maintainer }
+        ControlLayer { membership, leadership, probes, checks, maintainer }
     }
 }
 

@@ -45,7 +45,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         let announced = node.replication.consensus.sqlite_of(node.base.identity.raft_id);
         let is_urgent = announced.is_some_and(|version| version != node.base.environment.sqlite());
         let interval = if is_urgent { URGENT_INTERVAL } else { CHECK_INTERVAL };
-        let random = node.random_below(interval / 2);
+        let random = node.base.environment.random_below(interval / 2);
         drop(node);
         tokio::time::sleep(interval + random).await;
         let Some(node) = membership.upgrade() else { return };

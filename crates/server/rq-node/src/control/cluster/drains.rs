@@ -27,8 +27,6 @@ use crate::{
 
 /// The interval between checks of the drains.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// The minimum time between two leadership transfers of a drained node, as each pauses writes.
-const TRANSFER_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Measures the age of one drain.
 struct DrainTimer {
@@ -54,10 +52,9 @@ impl DrainTimer {
     }
 }
 
-/// Ends drains, and moves leadership away from a drained node. Runs until the node stops.
+/// Ends the drains that are over. Runs until the node stops.
 pub(crate) async fn watch(membership: Weak<Membership>) {
     let mut timers = BTreeMap::new();
-    let mut next_transfer = Instant::now();
     let mut has_led = false;
     loop {
         let Some(committed) =
@@ -79,15 +76,6 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         has_led = true;
         join_all(timers.iter().map(|(id, timer)| node.end_drain_if_due(*id, timer, committed)))
             .await;
-        if node.is_drained(node.base.identity.raft_id)
-            && Instant::now() >= next_transfer
-            && let Some(successor) = node.undrained_successor(committed).await
-        {
-            if let Err(error) = node.step_down_here(Some(&successor)).await {
-                tracing::warn!(component = "store", "the leadership transfer failed: {error}");
-            }
-            next_transfer = Instant::now() + TRANSFER_INTERVAL;
-        }
     }
 }
 
@@ -101,10 +89,6 @@ pub(super) fn prevent_reaping(members: &[RaftMember], unreachable: &RaftMember) 
 }
 
 impl Membership {
-    pub(super) fn is_drained(&self, raft_id: u64) -> bool {
-        self.replication.consensus.drain_of(raft_id).is_some()
-    }
-
     /// Records a drain, replacing any earlier one of the member. Called with `joins` held.
     pub(super) async fn begin_drain(
         &self,
@@ -197,7 +181,7 @@ impl Membership {
         } else if let Some(report) = self.report_of(&member).await
             && timer.has_restarted(&report)
             && report.applied_index >= committed
-            && report.disk_state() != DiskState::Stuck
+            && !report.is_unfit()
         {
             "it has restarted and caught up"
         } else {
@@ -209,45 +193,19 @@ impl Membership {
         }
     }
 
-    /// The node ID of the best voter that is not drained, and would not return the leadership.
-    async fn undrained_successor(&self, committed: u64) -> Option<String> {
-        let consensus = &self.replication.consensus;
-        let mut voters = consensus.members();
-        voters.retain(|member| {
-            member.voter
-                && member.peer.drain.is_none()
-                && member.matched >= Some(committed)
-                && consensus.links.carries_entries(member.raft_id)
-                && consensus.may_lead(member.peer.sqlite_version())
-        });
-        let reports = join_all(voters.iter().map(|voter| self.report_of(voter))).await;
-        // A voter below its limit refuses writes, but a majority without this node would do so anyway.
-        let able =
-            reports.into_iter().flatten().filter(|report| report.disk_state() != DiskState::Stuck);
-        let rank = |report: &Metadata| {
-            (
-                report.disk_state() == DiskState::Healthy,
-                report.leader_priority,
-                report.applied_index,
-            )
-        };
-        Some(able.max_by_key(rank)?.name)
-    }
-
     /// What a member reports about itself; `None` if it does not respond.
     async fn report_of(&self, member: &RaftMember) -> Option<Metadata> {
         if member.raft_id == self.base.identity.raft_id {
             // A node may be unable to reach its own advertised address.
+            let is_stuck = self.state.health.disk() == DiskState::Stuck;
             return Some(Metadata {
                 process: Some(self.process),
                 uptime_ms: self.opened_at.elapsed().as_millis().try_into().ok(),
                 applied_index: self.state.progress.applied().index,
-                disk: self.state.health.disk().number(),
+                fitness: if is_stuck { Metadata::UNFIT } else { Metadata::FIT },
                 ..Metadata::default()
             });
         }
-        let address = self.base.identity.address(member.raft_id, &member.peer.raft_addr);
-        let report = self.replication.client.metadata(&address, ALIVE_TIMEOUT).await.ok()?;
-        (report.raft_id == member.raft_id).then_some(report)
+        self.replication.report_of(member, ALIVE_TIMEOUT).await
     }
 }

@@ -540,7 +540,7 @@ impl Membership {
             {
                 tracing::info!(component = "cluster-bootstrap", "not bootstrapped yet: {error}");
             }
-            let random = self.random_below(ATTEMPT_INTERVAL);
+            let random = self.base.environment.random_below(ATTEMPT_INTERVAL);
             let changed = self.leader_known();
             drop(tokio::time::timeout(ATTEMPT_INTERVAL + random, changed).await);
         }

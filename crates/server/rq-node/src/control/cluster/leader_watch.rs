@@ -5,7 +5,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Weak, atomic::Ordering},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -124,8 +124,8 @@ impl Membership {
 
 fn report_raft_stopped(membership: &Membership) {
     let Some(reason) = membership.replication.consensus.view().exit_reason else { return };
-    let is_intentional = membership.is_retired.load(Ordering::Acquire)
-        || membership.state.health.stop_reason().is_some();
+    let is_intentional =
+        membership.state.health.is_retired() || membership.state.health.stop_reason().is_some();
     if !membership.state.health.is_stopping() && !is_intentional {
         membership.state.health.set_stopped(reason);
     }

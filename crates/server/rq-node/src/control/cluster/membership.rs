@@ -1,4 +1,4 @@
-//! Changes the membership: joins, removals, promotions and leadership transfers. All of these run on the leader; other
+//! Changes the membership: joins, removals and promotions. All of these run on the leader; other
 //! nodes forward such requests (`rpc::forward`).
 //!
 //! # Rules
@@ -12,14 +12,13 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
-use rq_health::links::{Links, Traffic};
+use rq_health::links::Links;
 use rq_text::peer::{PeerError, PeerErrorKind, PeerFailure};
 use tokio::time::Instant;
 
 use crate::{
     Error,
     base::compatibility::PREVIOUS_RULES,
-    base::disk_state::DiskState,
     control::cluster::Membership,
     replication::rpc::client::CONTACT_TIMEOUT,
     replication::{
@@ -34,13 +33,7 @@ use crate::{
 /// How long a change of the membership may take to be committed.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for probing a member that is being replaced, or the target of a leadership transfer.
-pub(super) const ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The timeout for a leadership transfer.
-const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a leadership transfer waits for a membership change in progress.
-const CHANGE_GRACE: Duration = Duration::from_millis(500);
-/// How long a leadership transfer waits for the transaction that holds the write lock.
-const TRANSACTION_GRACE: Duration = Duration::from_secs(1);
+pub(crate) const ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum length of a node ID or address, in bytes.
 const ID_BYTES_MAX: usize = 1024;
 /// The maximum length of an API URL, in bytes.
@@ -354,126 +347,6 @@ impl Membership {
         }
         Ok(())
     }
-
-    /// Transfers leadership, and waits until `target` is the leader, or any other node if there is no target.
-    ///
-    /// # Errors
-    /// Nothing was done if this node is not the leader, or no other node can take over. [`Error::OutcomeUnknown`] if no
-    /// node took over in time, or a node other than the target did; this node has stepped down by then.
-    pub(crate) async fn step_down_here(&self, target: Option<&str>) -> Result<(), Error> {
-        // The outcome of a membership change that the transfer interrupts would be unknown.
-        let _between_changes = tokio::time::timeout(CHANGE_GRACE, self.joins.lock()).await;
-        if !self.replication.consensus.leads() {
-            return Err(self.replication.consensus.not_leader(&self.base.identity));
-        }
-        let to = self.successor(target).await?;
-
-        // The lock does not move with leadership, so its holder could conflict on the next leader.
-        // A share of the lock waits for that transaction, and keeps the next one from beginning.
-        let _between_transactions = match self.write_lock.try_share() {
-            Some(shared) => Some(shared),
-            None => self.write_lock.share(Some(TRANSACTION_GRACE)).await.ok(),
-        };
-
-        let term = self.replication.consensus.view().term;
-        let deadline = Instant::now() + TRANSFER_TIMEOUT;
-        let mut changes = self.replication.consensus.changes();
-        self.replication.consensus.transfer(to.raft_id).await?;
-        loop {
-            let view = self.replication.consensus.view();
-            if !view.leads
-                && view.term > term
-                && let Some(leader) = view.leader
-            {
-                if target.is_none_or(|target| leader.id == target) {
-                    return Ok(());
-                }
-                return Err(Error::OutcomeUnknown(format!(
-                    "leadership transfer to node {} failed: node {} was elected instead",
-                    to.peer.name, leader.id
-                )));
-            }
-            if !changes.next_before(deadline).await {
-                return Err(Error::OutcomeUnknown(format!(
-                    "leadership transfer to node {} timed out",
-                    to.peer.name
-                )));
-            }
-        }
-    }
-
-    /// Chooses the next leader: the target, or else the most up-to-date voter.
-    ///
-    /// # Errors
-    /// No suitable voter exists.
-    async fn successor(&self, target: Option<&str>) -> Result<RaftMember, Error> {
-        let refuse = |reason: &str| Err(Error::Membership(reason.to_owned()));
-        let mut members = self.replication.consensus.members();
-        if let Some(target) = target {
-            if target == self.base.identity.name {
-                return refuse("cannot step down to the current Leader");
-            }
-            let named = members.into_iter().find(|member| member.peer.name == target);
-            return match named {
-                None => refuse("node not found in cluster"),
-                Some(member) if !member.voter => refuse("node is not a voter"),
-                Some(member) if member.peer.drain.is_some() => {
-                    refuse("node is drained; see rqctl node resume")
-                }
-                Some(member) => self.check_successor(&member).await.map(|()| member),
-            };
-        }
-        members.retain(|member| member.voter && member.raft_id != self.base.identity.raft_id);
-        let farthest = members.into_iter().max_by_key(|member| {
-            // A voter that has not responded recently is the last choice.
-            let may_lead = self.replication.consensus.may_lead(member.peer.sqlite_version());
-            let links = &self.replication.consensus.links;
-            let is_able = links.carries_entries(member.raft_id)
-                && links.cannot_lead(member.raft_id) != Some(true);
-            (
-                responded_recently(member),
-                is_able,
-                may_lead,
-                member.peer.drain.is_none(),
-                member.matched,
-            )
-        });
-        farthest.map_or_else(|| refuse("cannot find peer"), Ok)
-    }
-
-    /// Checks that the target of a leadership transfer is reachable and able to lead. A transfer to an unreachable
-    /// member would end in an election, which another node may win.
-    ///
-    /// # Errors
-    /// The reason why it cannot become the leader.
-    async fn check_successor(&self, member: &RaftMember) -> Result<(), Error> {
-        let Peer { name, raft_addr, .. } = &member.peer;
-        let refuse = |reason: &str| {
-            Err(Error::Membership(format!("node {name} cannot become the leader: {reason}")))
-        };
-        let links = &self.replication.consensus.links;
-        match self.replication.client.metadata(raft_addr, ALIVE_TIMEOUT).await {
-            Ok(metadata) if metadata.raft_id != member.raft_id => {
-                refuse(&format!("a different node is running at {raft_addr}"))
-            }
-            Ok(_) if let Some(link) = links.broken_link(member.raft_id, Traffic::Entries) => {
-                refuse(&link.describe(&self.base.identity.name))
-            }
-            Ok(metadata) if metadata.lacks_majority => {
-                refuse("its links to a majority of the voters are broken; see rqctl status")
-            }
-            Ok(metadata) if metadata.disk_state() == DiskState::Stuck => {
-                refuse("it has stopped, or its disk is not writable")
-            }
-            Ok(_) => Ok(()),
-            Err(error) => refuse(&format!("it is unreachable: {error}")),
-        }
-    }
-}
-
-/// Whether a member has responded to this leader within the last second.
-fn responded_recently(member: &RaftMember) -> bool {
-    member.since_response.is_some_and(|time| time < Duration::from_secs(1))
 }
 
 /// Which nodes a client's permissions allow to join.

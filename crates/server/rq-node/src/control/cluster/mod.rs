@@ -1,4 +1,4 @@
-//! Cluster membership: bootstrap, joining, addresses, failover, and recovery from a lost quorum.
+//! Cluster membership: bootstrap, joining, addresses, drains, and recovery from a lost quorum.
 
 pub(crate) mod address;
 mod announcements;
@@ -6,18 +6,12 @@ pub(crate) mod bootstrap;
 pub(crate) mod candidates;
 pub(crate) mod conditional;
 pub(crate) mod drains;
-pub(crate) mod early_election;
 pub(crate) mod excluded;
-pub(crate) mod failover;
 pub(crate) mod formation;
 pub(crate) mod inspection;
-mod lag;
-pub(crate) mod latency;
 pub(crate) mod leader_watch;
-pub(crate) mod link_watch;
 pub(crate) mod member_watch;
 pub(crate) mod membership;
-mod priority;
 pub(crate) mod quorum_watch;
 pub(crate) mod recovery;
 pub(crate) mod removed_leader;
@@ -53,16 +47,10 @@ pub(crate) struct Membership {
     pub(crate) joins: tokio::sync::Mutex<()>,
     /// The term and start time of this node's leadership, while it is the leader.
     pub(crate) leadership: Mutex<Option<(u64, tokio::time::Instant)>>,
-    /// Whether Raft was stopped on purpose, because this node was removed from its cluster.
-    pub(crate) is_retired: AtomicBool,
     /// When this node began to accept calls.
     pub(crate) opened_at: tokio::time::Instant,
     /// Describes the first member of another cluster that this node has met.
     pub(crate) survivor: Mutex<Option<String>>,
-    /// On the leader: an entry that each lagging voter has yet to apply, by node ID.
-    pub(crate) awaited_entries: Mutex<std::collections::BTreeMap<String, lag::AwaitedEntry>>,
-    /// The leader's write lock, for whose holder a leadership transfer waits.
-    pub(crate) write_lock: Arc<dyn crate::serving::write::gate::WriteGate>,
 
     pub(crate) base: Arc<BaseLayer>,
     pub(crate) state: Arc<StateLayer>,
@@ -99,12 +87,5 @@ impl Membership {
     /// The newest apply rules that this node supports.
     fn rules(&self) -> u32 {
         self.base.environment.rules
-    }
-
-    /// A random duration below `limit`.
-    fn random_below(&self, limit: Duration) -> Duration {
-        let mut bytes = [0; 4];
-        self.base.environment.entropy.fill(&mut bytes);
-        limit.mul_f64(f64::from(u32::from_le_bytes(bytes)) / f64::from(u32::MAX))
     }
 }

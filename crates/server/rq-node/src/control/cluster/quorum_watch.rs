@@ -63,8 +63,7 @@ impl Membership {
                 return None;
             }
             let address = self.base.identity.address(voter.raft_id, &voter.peer.raft_addr);
-            let response = self.replication.client.metadata(&address, PROBE_TIMEOUT).await;
-            let is_reachable = response.is_ok_and(|metadata| metadata.raft_id == voter.raft_id);
+            let is_reachable = self.replication.report_of(voter, PROBE_TIMEOUT).await.is_some();
             (!is_reachable).then(|| format!("{} at {address}", voter.peer.name))
         });
         let unreachable: Vec<String> = join_all(unreachable).await.into_iter().flatten().collect();

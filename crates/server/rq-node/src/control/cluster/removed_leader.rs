@@ -3,8 +3,6 @@
 //! Without this flag, a leader that is removed keeps running but receives no more updates. With it, Raft shuts down on
 //! that node. Its data remains readable either way.
 
-use std::sync::atomic::Ordering;
-
 use crate::control::cluster::Membership;
 
 impl Membership {
@@ -22,7 +20,7 @@ impl Membership {
                     component = "store",
                     "this node was removed from its cluster while it was the leader; shutting down Raft"
                 );
-                self.is_retired.store(true, Ordering::Release);
+                self.state.health.retire();
                 self.replication.consensus.shutdown().await;
                 return;
             }

@@ -5,7 +5,7 @@
 
 use rq_sqlite::Settings;
 
-use crate::{control::cluster::Membership, replication::rpc::message::Metadata};
+use crate::control::cluster::Membership;
 
 /// Describes how a node's settings differ from the leader's; `None` if they do not.
 pub(crate) fn difference(own: &Settings, leader: &Settings) -> Option<String> {
@@ -35,34 +35,6 @@ pub(crate) fn difference(own: &Settings, leader: &Settings) -> Option<String> {
 }
 
 impl Membership {
-    /// Adapts the limits on writes to the memory of the voters, and of the members that will vote
-    /// once they have caught up.
-    pub(super) fn track_memory(&self, reports: &[Metadata]) {
-        let mut members = self.replication.consensus.members();
-        members.retain(|member| member.voter || !member.peer.replica);
-        let voters: Vec<_> = members.iter().map(|member| member.raft_id).collect();
-        let sizes =
-            reports.iter().filter_map(|report| Some((report.raft_id, report.memory_bytes?)));
-        self.base.write_limits.update(sizes, &voters);
-    }
-
-    /// Records the disks of the other voters, from a survey that began at these `proposed_bytes`.
-    pub(super) fn track_disks(&self, reports: &[Metadata], proposed_bytes: u64) {
-        let first_index = self.replication.log.state().first;
-        let mut voters = self.replication.consensus.members();
-        voters.retain(|member| member.voter && member.raft_id != self.base.identity.raft_id);
-        let survey = voters.into_iter().map(|voter| {
-            // A voter that has stopped or needs a snapshot stores no entries, however much space it has.
-            let metadata = reports.iter().find(|metadata| {
-                metadata.raft_id == voter.raft_id
-                    && metadata.process.is_some()
-                    && metadata.last_index.saturating_add(1) >= first_index
-            });
-            (voter.peer.name, metadata.and_then(|metadata| metadata.disk_report))
-        });
-        self.base.voter_disks.update(survey.collect(), proposed_bytes);
-    }
-
     /// Compares this node's settings with the leader's, and logs once if they differ.
     pub(crate) fn compare_settings(&self, leaders: &Settings) {
         let differing = difference(&self.base.write_limits.settings(), leaders);

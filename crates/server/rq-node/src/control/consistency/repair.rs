@@ -84,7 +84,7 @@ impl Installer for Installers {
 impl Checks {
     /// Fetches a voter's database, and replaces this node's with it.
     pub(crate) async fn repair(&self, from: &RaftMember) -> Result<(), String> {
-        // `disk_watch` transfers the leadership.
+        // `leadership` transfers the leadership.
         until(
             || !self.replication.consensus.leads(),
             "leadership could not be transferred to another node",

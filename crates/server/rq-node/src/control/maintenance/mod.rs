@@ -1,6 +1,5 @@
 //! Background work: checkpoints, snapshots, free space.
 
-pub(crate) mod disk_watch;
 pub(crate) mod periodic;
 mod schedule;
 

@@ -8,7 +8,7 @@
 //!    the entry, and logs a warning. A majority would not do: the missing member may have acknowledged the entry.
 //! 3. A node with a new SQLite syncs its database before it reports to others (`api/node/opening.rs`). Otherwise a
 //!    power cut could undo an acknowledged entry, which rule 2 would run again.
-//! 4. Only the SQLite of most voters proposes SQL (`raft/versions.rs`); another leader hands over (`disk_watch`).
+//! 4. Only the SQLite of most voters proposes SQL (`raft/versions.rs`); another leader hands over (`leadership`).
 //!    Otherwise the last old node would stop with the only current database.
 //! 5. A node with the leading SQLite is ready once the handover is complete, so that a rollout waits for it. Other
 //!    nodes are ready after one copy, because under load they never catch up (`status`).
@@ -26,7 +26,7 @@ use tokio::time::Instant;
 
 use crate::{
     Error,
-    base::{disk_state::DiskState, observe::status::Explanation, sqlite_version::SqliteVersion},
+    base::{observe::status::Explanation, sqlite_version::SqliteVersion},
     control::consistency::{Checks, PAUSE_FACTOR},
     replication::{
         raft::{Peer, membership},
@@ -200,10 +200,8 @@ async fn poll_for_source(node: &Checks, parked: &ParkedEntry) -> Vec<Polled> {
 
 /// The node with the most recent database that holds the entry. Healthy members are preferred.
 fn source(others: &[Polled], index: u64) -> Option<&Polled> {
-    let is_healthy = |other: &Polled| {
-        other.is_member
-            && other.report.as_ref().is_some_and(|it| it.disk_state() != DiskState::Stuck)
-    };
+    let is_healthy =
+        |other: &Polled| other.is_member && other.report.as_ref().is_some_and(|it| !it.is_unfit());
     let sources = others.iter().filter(|other| other.applied_index() >= index);
     sources.max_by_key(|other| (is_healthy(other), other.applied_index()))
 }

@@ -16,7 +16,7 @@
 //! deposed leader confirm a linearizable read.
 //!
 //! openraft uses one setting both for the lease and for the longest election timeout, and a follower waits for their
-//! sum. Failover would then take up to two leases, so `cluster::failover` starts the first election earlier.
+//! sum. Failover would then take up to two leases, so `leadership::failover` starts the first election earlier.
 
 use std::time::Duration;
 

@@ -218,7 +218,7 @@ fn responses() -> Vec<Bytes> {
         cannot_apply: false,
         last_term: 3,
         last_index: 8,
-        disk: crate::base::disk_state::DiskState::Short.number(),
+        fitness: Metadata::LOW_ON_SPACE,
         settings: Some(
             Settings { foreign_keys: true, budget: Budget { steps: 7, pages: 0, memory: 0 } }
                 .into(),

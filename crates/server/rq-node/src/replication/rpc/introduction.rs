@@ -9,7 +9,6 @@ use rq_text::peer::PeerFailure;
 
 use crate::{
     base::{
-        disk_state::DiskState,
         error_codes::{self, ErrorCodes},
         sqlite_version::SqliteVersion,
         voter_disks::DiskReport,
@@ -93,9 +92,9 @@ pub(crate) struct Metadata {
     /// The index of the last log entry.
     #[prost(uint64, tag = "9")]
     pub(crate) last_index: u64,
-    /// The [`DiskState`], as a number. A node that cannot lead for another reason is `Stuck` too.
+    /// Whether the node should lead: [`Self::FIT`], [`Self::LOW_ON_SPACE`] or [`Self::UNFIT`].
     #[prost(uint32, tag = "10")]
-    pub(crate) disk: u32,
+    pub(crate) fitness: u32,
     // Tags 11 and 12 are retired.
     /// A random number that identifies the node's process; absent if the node no longer participates in its cluster.
     #[prost(fixed64, optional, tag = "13")]
@@ -212,6 +211,13 @@ impl ZoneReport {
 }
 
 impl Metadata {
+    /// Nothing keeps the node from leading.
+    pub(crate) const FIT: u32 = 0;
+    /// As the leader, the node would refuse writes.
+    pub(crate) const LOW_ON_SPACE: u32 = 1;
+    /// The node cannot work as the leader. Greater numbers mean the same.
+    pub(crate) const UNFIT: u32 = 2;
+
     /// From a leader: why the member with this node ID was last refused.
     pub(crate) fn refusal(&self, node_id: &str) -> Option<PeerFailure> {
         let text = self.refusals.get(node_id)?.clone();
@@ -228,9 +234,9 @@ impl Metadata {
         SqliteVersion::decode(self.rules, self.sqlite)
     }
 
-    /// The state of the node's disk.
-    pub(crate) fn disk_state(&self) -> DiskState {
-        DiskState::from_number(self.disk)
+    /// Whether the node cannot work as the leader.
+    pub(crate) fn is_unfit(&self) -> bool {
+        self.fitness >= Self::UNFIT
     }
 
     /// What the node reports about its links.
@@ -239,7 +245,7 @@ impl Metadata {
             raft_id: self.raft_id,
             leads: self.leads,
             broken_links: self.broken_links.clone(),
-            cannot_lead: self.disk_state() == DiskState::Stuck,
+            cannot_lead: self.is_unfit(),
             log_hangs: self.log_hangs,
         }
     }

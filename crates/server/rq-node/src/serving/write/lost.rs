@@ -58,6 +58,7 @@ impl Writes {
         !self.state.health.is_stopping()
             && self.state.health.stop_reason().is_none()
             && self.state.health.disk() != DiskState::Stuck
+            && !self.state.health.is_outvoted()
             && !self.replication.consensus.has_ended()
             && !self.replication.consensus.is_stuck_after_transfer()
     }

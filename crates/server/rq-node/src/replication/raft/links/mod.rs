@@ -6,9 +6,9 @@
 //!
 //! # Rules
 //! 1. A voter *lacks a majority* if it cannot send entries to enough voters that store them. It
-//!    then reports `DiskState::Stuck`, so that no leader transfers leadership to it.
+//!    then reports that it is unfit, so that no leader transfers leadership to it.
 //! 2. A leader that lacks a majority falls silent for a short time, so that the others can elect a
-//!    leader (`cluster::link_watch`). It cannot transfer leadership instead: openraft refuses a
+//!    leader (`leadership::link_watch`). It cannot transfer leadership instead: openraft refuses a
 //!    target that lacks the last entry, and the leader may be unable to reach the only capable voter.
 //! 3. A candidate proves its links before it starts an election (`candidacy`). So the deposed leader
 //!    does not win again with its longer log.

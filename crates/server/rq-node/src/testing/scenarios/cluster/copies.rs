@@ -185,10 +185,7 @@ async fn tier2_an_excluded_node_does_not_block_its_replacement() {
     let reason = wait_excluded(&copy).await;
     assert!(reason.starts_with("it has lost entries that it had acknowledged"), "{reason}");
     let to = copy.inner().metadata();
-    assert!(
-        to.disk_state() == crate::base::disk_state::DiskState::Stuck,
-        "and cannot lead: {to:?}"
-    );
+    assert!(to.is_unfit(), "and cannot lead: {to:?}");
 
     cluster.board.isolate(&address("c"), &others, false);
     wait_ready(&original).await;

@@ -175,6 +175,23 @@ async fn leadership_moves_to_the_member_with_free_space_and_stays_there() {
 
 /// Other blocked tasks do not keep the disk from being monitored.
 #[tokio::test(start_paused = true)]
+async fn a_stepdown_avoids_the_voter_whose_disk_is_full() {
+    use_threads();
+    for (full, healthy) in [(1, 2), (2, 1)] {
+        let tight = FillableCluster::new().await;
+        tight.fill(full, true);
+        let node = tight.node(full);
+        until("it has looked", || node.inner().state.health.disk() != Default::default()).await;
+
+        let term = tight.node(0).status().raft.term;
+        tight.node(0).step_down(None, &route()).await.unwrap();
+        assert_eq!(tight.node(0).leader().unwrap().id, tight.node(healthy).id());
+        assert_eq!(tight.node(0).status().raft.term, term + 1);
+        tight.cluster.close().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn leadership_is_transferred_while_a_membership_change_is_pending() {
     use_threads();
     let mut cluster = Cluster::new();

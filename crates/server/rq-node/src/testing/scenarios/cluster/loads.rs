@@ -165,7 +165,7 @@ async fn a_new_member_gets_a_snapshot_whichever_holder_is_the_leader() {
     let [a, b, c] = ["a", "b", "c"].map(|name| cluster.member(name).node.clone());
     load(&b, file).await;
     until("all have a note", || [&a, &b, &c].into_iter().all(has_note)).await;
-    a.inner().control.membership.step_down_here(Some("c")).await.unwrap();
+    a.inner().control.leadership.step_down_here(Some("c")).await.unwrap();
     cluster.start("d", &join(&["a", "b", "c"])).await;
     cluster.wait_equal(&["a", "b", "c", "d"]).await;
     assert_eq!(count(&cluster.member("d").node, Level::None).await, Ok(rows));

@@ -55,6 +55,24 @@ fn tier2_leadership_returns_to_the_highest_priority_without_errors_or_flapping()
 }
 
 #[test]
+fn a_stepdown_chooses_the_highest_priority() {
+    for (preferred, position) in [("b", 1), ("c", 2)] {
+        let adjust: fn(&mut Options) = if preferred == "b" {
+            |options| options.leader_priority = (options.node_id.as_deref() == Some("b")).into()
+        } else {
+            ascending
+        };
+        of_three_with(adjust, &async |story| {
+            seconds(1).await;
+            let route = crate::testing::simulator::schedules::clients::route(5_000);
+            story.life(0).node.step_down(None, &route).await.unwrap();
+            seconds(1).await;
+            assert_eq!(story.leader(), Some(position));
+        });
+    }
+}
+
+#[test]
 fn tier2_a_read_replica_is_never_preferred() {
     let replica = |options: &mut Options| {
         ascending(options);

@@ -1,21 +1,13 @@
 //! Measures the round-trip time and clock skew of the other members, and warns when either is too large.
-//!
-//! The leader probes every member. Other nodes probe the voters, which also keeps the connections for an election open.
-//! The leader also uses the responses to find a voter with a higher leadership priority (`priority`).
 
-use std::{
-    fmt,
-    sync::{Arc, Weak, atomic::Ordering},
-    time::Duration,
-};
+use std::{fmt, sync::Arc, time::Duration};
 
-use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use crate::{
     Error,
     base::environment::Clock,
-    control::cluster::{Membership, priority::Preference},
+    control::probes::Probes,
     replication::{
         raft::{
             latency::{Latencies, Latency, Sample},
@@ -25,8 +17,6 @@ use crate::{
     },
 };
 
-/// The pause between two rounds of probes.
-const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// The timeout of a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 /// A warning needs this many samples, so that a brief stall does not cause one.
@@ -125,7 +115,7 @@ impl Prober {
     }
 
     /// Takes one sample, or two of a new member, because the first may include connecting.
-    async fn sample(&self, node_id: &str, address: &str) -> Option<Metadata> {
+    pub(super) async fn sample(&self, node_id: &str, address: &str) -> Option<Metadata> {
         let is_new = self.latencies.of(node_id, 1).is_none();
         let metadata = self.probe(node_id, address, PROBE_TIMEOUT).await.ok()?;
         if is_new {
@@ -135,43 +125,8 @@ impl Prober {
     }
 }
 
-/// Probes the members and logs warnings until the node stops.
-pub(crate) async fn watch(membership: Weak<Membership>) {
-    let (mut logged, mut preference) = (Vec::new(), Preference::default());
-    loop {
-        let Some(node) = membership.upgrade() else { return };
-        if node.state.health.is_stopping() || node.is_retired.load(Ordering::Acquire) {
-            return;
-        }
-        let (prober, targets) = (node.prober(), node.probe_targets());
-        let committed = node.replication.consensus.view().commit_index;
-        let applied = node.state.progress.applied().index;
-        let proposed_bytes = node.base.voter_disks.proposed_bytes();
-        // A slow probe must not keep a stopped node alive.
-        drop(node);
-        let is_target = |node_id: &str| targets.iter().any(|(target, _)| target == node_id);
-        prober.latencies.retain(is_target);
-        prober.links.retain_reports(is_target);
-        let samples = targets.iter().map(|(node_id, address)| prober.sample(node_id, address));
-        let reports: Vec<Metadata> = join_all(samples).await.into_iter().flatten().collect();
-        let Some(node) = membership.upgrade() else { return };
-        let farthest = node.farthest_voter(1).map_or(Duration::ZERO, |(_, round_trip)| round_trip);
-        // Capped, so that one sample from a stalled member cannot stretch the timeouts of requests without limit.
-        prober
-            .latencies
-            .set_voter_round_trip(farthest.min(node.replication.consensus.timeouts().lease));
-        log_changes(&mut logged, &node.latency_warnings());
-        node.track_memory(&reports);
-        node.track_disks(&reports, proposed_bytes);
-        node.track_lag(&reports, applied);
-        node.follow_priority(&mut preference, &reports, committed).await;
-        drop(node);
-        tokio::time::sleep(PROBE_INTERVAL).await;
-    }
-}
-
 /// Logs each kind of warning once when it appears, and once when it clears.
-fn log_changes(logged: &mut Vec<&'static str>, warnings: &[LatencyWarning]) {
+pub(super) fn log_changes(logged: &mut Vec<&'static str>, warnings: &[LatencyWarning]) {
     let kinds = warnings.iter().map(|warning| warning.kind).collect();
     let before = std::mem::replace(logged, kinds);
     for warning in warnings.iter().filter(|warning| !before.contains(&warning.kind)) {
@@ -184,7 +139,7 @@ fn log_changes(logged: &mut Vec<&'static str>, warnings: &[LatencyWarning]) {
     }
 }
 
-impl Membership {
+impl Probes {
     /// Creates a prober that records into this node's latencies.
     pub(crate) fn prober(&self) -> Prober {
         Prober {
@@ -234,7 +189,7 @@ impl Membership {
     }
 
     /// The node ID and round-trip time of the most distant voter.
-    fn farthest_voter(&self, samples_min: usize) -> Option<(String, Duration)> {
+    pub(super) fn farthest_voter(&self, samples_min: usize) -> Option<(String, Duration)> {
         let voters = self.replication.consensus.members().into_iter().filter(|member| member.voter);
         let measured = voters.filter_map(|voter| {
             let latency =
@@ -242,20 +197,5 @@ impl Membership {
             Some((voter.peer.name, latency.round_trip))
         });
         measured.max_by_key(|(_, round_trip)| *round_trip)
-    }
-
-    /// The node ID and address of each member that this node probes.
-    fn probe_targets(&self) -> Vec<(String, String)> {
-        let leads = self.replication.consensus.leads();
-        let members = self.replication.consensus.members().into_iter();
-        members
-            .filter(|member| {
-                member.raft_id != self.base.identity.raft_id && (leads || member.voter)
-            })
-            .map(|member| {
-                let address = self.base.identity.address(member.raft_id, &member.peer.raft_addr);
-                (member.peer.name, address)
-            })
-            .collect()
     }
 }

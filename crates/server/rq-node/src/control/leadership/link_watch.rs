@@ -7,7 +7,7 @@
 use std::{
     collections::BTreeMap,
     future::poll_fn,
-    sync::{Arc, Weak, atomic::Ordering},
+    sync::{Arc, Weak},
     task::Poll,
     time::Duration,
 };
@@ -15,10 +15,8 @@ use std::{
 use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::time::Instant;
 
-use crate::{
-    control::cluster::Membership,
-    replication::raft::links::{Links, Target},
-};
+use super::Leadership;
+use crate::replication::raft::links::{Links, Target};
 
 /// How often the membership and the members' reports are checked. A link that changes is noticed
 /// immediately.
@@ -32,14 +30,14 @@ const PAUSE_TIMEOUTS_MIN: u32 = 10;
 const PAUSE_TIMEOUTS_MAX: u32 = 60;
 
 /// Probes the links, and starts and ends silences. Runs until the node stops.
-pub(crate) async fn watch(membership: Weak<Membership>) {
+pub(super) async fn watch(leadership: Weak<Leadership>) {
     let mut probes: BTreeMap<Target, BoxFuture<'static, ()>> = BTreeMap::new();
     let mut silences = None;
     loop {
-        let Some(node) = membership.upgrade() else { return };
+        let Some(node) = leadership.upgrade() else { return };
         let consensus = &node.replication.consensus;
         if node.state.health.is_stopping()
-            || node.is_retired.load(Ordering::Acquire)
+            || node.state.health.is_retired()
             || consensus.has_ended()
         {
             return;

@@ -6,13 +6,13 @@
 
 use std::sync::Weak;
 
-use crate::control::cluster::Membership;
+use super::Leadership;
 
 /// Starts a regular election whenever the leader is lost. Runs until the node stops.
-pub(crate) async fn watch(membership: Weak<Membership>) {
+pub(super) async fn watch(leadership: Weak<Leadership>) {
     let mut is_due = false;
     loop {
-        let Some(node) = membership.upgrade() else { return };
+        let Some(node) = leadership.upgrade() else { return };
         if node.state.health.is_stopping() || node.replication.consensus.has_ended() {
             return;
         }
@@ -24,12 +24,10 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
             }
             Some(since_contact) if since_contact < timeouts.lease * 2 => {
                 // A drained node waits for openraft's timer, so that any other voter is elected first.
-                if std::mem::replace(&mut is_due, true)
-                    && !node.is_drained(node.base.identity.raft_id)
-                {
+                if std::mem::replace(&mut is_due, true) && !node.is_drained() {
                     node.replication.consensus.challenge_leader().await;
                 }
-                node.random_below(
+                node.base.environment.random_below(
                     timeouts.election_jitter + node.replication.consensus.round_trips(3),
                 )
             }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use rq_sync::lock;
 use tokio::time::Instant;
 
-use crate::{control::cluster::Membership, replication::rpc::message::Metadata};
+use crate::{control::probes::Probes, replication::rpc::message::Metadata};
 
 /// How long a voter may take to apply an entry that the leader has applied.
 const LAG_MAX: Duration = Duration::from_secs(10);
@@ -18,7 +18,7 @@ pub(crate) struct AwaitedEntry {
     is_overdue: bool,
 }
 
-impl Membership {
+impl Probes {
     /// Records a round of probes. `applied` is this node's applied index before that round.
     pub(super) fn track_lag(&self, reports: &[Metadata], applied: u64) {
         let (leads, members) =

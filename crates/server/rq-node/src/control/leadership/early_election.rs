@@ -19,9 +19,8 @@ use std::{sync::Weak, time::Duration};
 
 use futures_util::future::{join, join_all};
 
-use crate::{
-    base::disk_state::DiskState, control::cluster::Membership, replication::rpc::message::Metadata,
-};
+use super::{Leadership, Obstacle, succession::Voter};
+use crate::replication::rpc::message::Metadata;
 
 /// The pause between two checks while the leader is silent.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -29,10 +28,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const REPORT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Starts an early election whenever the leader has exited. Runs until the node stops.
-pub(crate) async fn watch(membership: Weak<Membership>) {
+pub(super) async fn watch(leadership: Weak<Leadership>) {
     let mut has_exited = false;
     loop {
-        let Some(node) = membership.upgrade() else { return };
+        let Some(node) = leadership.upgrade() else { return };
         if node.state.health.is_stopping() || node.replication.consensus.has_ended() {
             return;
         }
@@ -59,25 +58,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     }
 }
 
-/// Orders candidates: the one with the most of the log is first, because the others could not get its vote.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
-    last_log: (u64, u64),
-    is_in_service: bool,
-    priority: u64,
-    raft_id: u64,
-}
-
-impl Membership {
-    fn rank(&self, report: &Metadata) -> Rank {
-        Rank {
-            last_log: report.last_log(),
-            is_in_service: !self.is_drained(report.raft_id),
-            priority: report.leader_priority,
-            raft_id: report.raft_id,
-        }
-    }
-
+impl Leadership {
     /// Whether the leader refuses connections or no longer leads (condition 2 of the module documentation).
     async fn leader_has_exited(&self) -> bool {
         let Some(leader) = self.replication.consensus.leader() else { return false };
@@ -90,35 +71,32 @@ impl Membership {
 
     /// Whether a majority of the voters misses the leader, and this node is their best candidate (conditions 3 and 4).
     async fn is_best_candidate(&self, term: u64) -> bool {
-        let mut voters = self.replication.consensus.members();
-        voters.retain(|member| member.voter);
-        let known =
-            [Some(self.base.identity.raft_id), self.replication.consensus.leader_state().leader];
-        let timeout = REPORT_TIMEOUT + self.replication.consensus.round_trips(2);
-        let others = voters.iter().filter(|voter| !known.contains(&Some(voter.raft_id)));
-        let reports = others.map(|voter| async move {
-            let address = self.base.identity.address(voter.raft_id, &voter.peer.raft_addr);
-            let report = self.replication.client.metadata(&address, timeout).await.ok()?;
-            (report.raft_id == voter.raft_id && report.silent_term == Some(term)).then_some(report)
+        let consensus = &self.replication.consensus;
+        let mut others = self.other_voters();
+        let voter_count = others.len() + 1;
+        let leader = consensus.leader_state().leader;
+        others.retain(|voter| Some(voter.raft_id) != leader);
+
+        // Find the voters that miss the leader too, and prove the links meanwhile.
+        let timeout = REPORT_TIMEOUT + consensus.round_trips(2);
+        let requests = others.into_iter().map(|voter| async move {
+            let report = self.replication.report_of(&voter, timeout).await?;
+            (report.silent_term == Some(term)).then(|| self.rate(voter, Some(&report)))
         });
-        let proof = self.replication.consensus.links.prove_majority(timeout);
-        let (reports, is_proven) = join(join_all(reports), proof).await;
-        let reports: Vec<Metadata> = reports.into_iter().flatten().collect();
-        let last_log =
-            self.replication.log.state().last.map_or((0, 0), |last| (last.term, last.index));
-        let own_rank = Rank {
-            last_log,
-            is_in_service: !self.is_drained(self.base.identity.raft_id),
-            priority: self.base.options.leader_priority,
-            raft_id: self.base.identity.raft_id,
-        };
-        let votes = 1 + reports.iter().filter(|report| report.last_log() <= last_log).count();
-        let mut rivals = reports.iter().filter(|report| report.disk_state() != DiskState::Stuck);
-        votes > voters.len() / 2
+        let proof = consensus.links.prove_majority(timeout);
+        let (rivals, is_proven) = join(join_all(requests), proof).await;
+        let rivals: Vec<Voter> = rivals.into_iter().flatten().collect();
+
+        // The log ranks first, because a voter refuses a candidate that has less of it.
+        let own = self.own_candidacy();
+        let votes = 1 + rivals.iter().filter(|rival| rival.last_log <= own.last_log).count();
+        let runs = |voter: &Voter| voter.obstacle.map(Obstacle::fitness) != Some(Metadata::UNFIT);
+        let rank = |voter: &Voter| (voter.last_log, voter.rank());
+        votes > voter_count / 2
             && is_proven
-            && rivals.all(|rival| self.rank(rival) < own_rank)
-            && self.state.health.disk() != DiskState::Stuck
-            && !self.replication.consensus.is_joint_consensus()
-            && self.replication.consensus.silent_term() == Some(term)
+            && runs(&own)
+            && rivals.iter().all(|rival| !runs(rival) || rank(rival) < rank(&own))
+            && !consensus.is_joint_consensus()
+            && consensus.silent_term() == Some(term)
     }
 }
