@@ -1,4 +1,8 @@
-//! Feeds the history of the cluster to a visitor: from this node's records, and from other members where those have a gap.
+//! Searches the history of the whole cluster.
+//!
+//! A search reads the history one page at a time, and feeds each write to a [`Visitor`]. A page
+//! comes from this node's records or, where those have a gap, from another member. The rows of a
+//! large write are stored apart in chunks, which come from the same node as the page.
 
 use std::{
     collections::VecDeque,
@@ -45,6 +49,26 @@ pub(crate) struct Search<'a> {
     members: Vec<String>,
 }
 
+/// A page of the history, and the node that has the chunks of its writes.
+struct FoundPage {
+    page: Page,
+    source: Source,
+}
+
+enum Source {
+    ThisNode,
+    /// The member with this address.
+    Member(String),
+}
+
+/// Why [`feed_small_writes`] has returned.
+enum FeedStop {
+    EndOfPage,
+    VisitorIsDone,
+    /// The visitor wants the rows of this write, which are stored in chunks.
+    LargeWrite(Arc<Write>),
+}
+
 impl<'a> Search<'a> {
     pub(crate) fn new(reads: &'a Reads, credentials: Option<Credentials>) -> Self {
         let members = reads.replication.consensus.members().into_iter();
@@ -58,46 +82,60 @@ impl<'a> Search<'a> {
         request: HistoryRequest,
         viewer: Viewer,
     ) -> Result<WriteList, Error> {
+        let history = &self.reads.state.history;
         let is_current = self.reads.sync(CATCH_UP_TIMEOUT).await.is_ok();
-        let shape = self.shape(&request.criteria, &viewer).await?;
-        let (first, last) = self.range(&request.criteria).into_inner();
-        let range = first.max(request.after.unwrap_or_default().saturating_add(1))..=last;
         let names_writes = !request.criteria.ids.is_empty();
-        let memory = &self.reads.base.memory;
-        let permit = memory.list_permits.acquire().await;
-        let listing = Box::new(Listing::new(request, shape, viewer, memory.list_bytes_max));
-        let mut listing = self.scan(listing.filter.clone(), range, listing).await?;
-        let migrations = listing.migrations.take();
-        let mut list = listing.finish();
-        if let Some(migrations) = migrations {
-            let _planning = memory.planner_permit.acquire().await;
-            let bytes_max = self.undo_limits().memory_bytes / 2;
-            for search in migrations.searches(&list, bytes_max) {
-                let search =
-                    self.scan(search.filter.clone(), search.range(), Box::new(search)).await?;
-                list = self
-                    .blocking(move || {
-                        search.finish(&mut list);
-                        list
-                    })
-                    .await?;
-            }
-        }
-        drop(permit);
+        let mut list = self.find_writes(request, viewer).await?;
+
+        // Say how far back the history reaches. Slow members must not delay the list for that.
         if !names_writes {
             list.oldest = match tokio::time::timeout(REACH_TIMEOUT, self.oldest_time_ms()).await {
                 Ok(time_ms) => time_ms?.and_then(timestamp),
-                Err(_) => self.reads.state.history.status().oldest,
+                Err(_) => history.status().oldest,
             };
         }
+
         if !is_current {
             list.warnings.push(
                 "this node is not in step with a leader, so the latest writes may be missing"
                     .to_owned(),
             );
         }
-        if !self.reads.state.history.is_enabled() {
+        if !history.is_enabled() {
             list.warnings.push(WriteList::DISABLED.to_owned());
+        }
+        Ok(list)
+    }
+
+    /// Finds the writes that match a request.
+    async fn find_writes(
+        &mut self,
+        request: HistoryRequest,
+        viewer: Viewer,
+    ) -> Result<WriteList, Error> {
+        let shape = self.shape(&request.criteria, &viewer).await?;
+        let (first, last) = self.range(&request.criteria).into_inner();
+        let first = first.max(request.after.unwrap_or_default().saturating_add(1));
+
+        // The permit limits the memory of all lists together.
+        let memory = &self.reads.base.memory;
+        let _listing = memory.list_permits.acquire().await;
+        let listing = Box::new(Listing::new(request, shape, viewer, memory.list_bytes_max));
+        let mut listing = self.scan(listing.filter.clone(), first..=last, listing).await?;
+        let migrations = listing.migrations.take();
+        let mut list = listing.finish();
+        let Some(migrations) = migrations else { return Ok(list) };
+
+        // Whether a migration can be undone depends on the later writes, so each needs a scan.
+        let _planning = memory.planner_permit.acquire().await;
+        let bytes_max = self.undo_limits().memory_bytes / 2;
+        for search in migrations.searches(&list, bytes_max) {
+            let search = self.scan(search.filter.clone(), search.range(), Box::new(search)).await?;
+            let complete_list = move || {
+                search.finish(&mut list);
+                list
+            };
+            list = self.blocking(complete_list).await?;
         }
         Ok(list)
     }
@@ -105,11 +143,12 @@ impl<'a> Search<'a> {
     /// The time of the oldest write that any reachable member has.
     async fn oldest_time_ms(&mut self) -> Result<Option<i64>, Error> {
         let last = self.reads.state.progress.applied().index;
-        // No write matches, so summaries suffice.
+
+        // No write matches this filter, so the pages hold only their summaries.
         let filter = Filter { since_ms: Some(i64::MAX), ..Filter::default() };
         let mut query = PageQuery { first: 1, last, is_backward: false, filter };
         while query.first <= last {
-            let (page, _) = self.page(&query).await?;
+            let FoundPage { page, .. } = self.page(&query).await?;
             if page.oldest_ms.is_some() {
                 return Ok(page.oldest_ms);
             }
@@ -126,7 +165,8 @@ impl<'a> Search<'a> {
     /// The entries to search for some writes, and for the later ones that affect them.
     pub(super) fn range(&self, criteria: &Criteria) -> RangeInclusive<u64> {
         let last = self.reads.state.progress.applied().index;
-        criteria.ids.iter().min().map_or(1, |oldest| oldest.index.min(last).max(1))..=last
+        let oldest = criteria.ids.iter().min().map_or(1, |oldest| oldest.index);
+        oldest.min(last).max(1)..=last
     }
 
     /// The shape of the write that the criteria name as `like`.
@@ -136,10 +176,13 @@ impl<'a> Search<'a> {
         viewer: &Viewer,
     ) -> Result<Option<Shape>, Error> {
         let Some(id) = criteria.like else { return Ok(None) };
-        let lookup = Box::new(ShapeLookup { viewer: viewer.clone(), shape: None });
+
+        // The range is empty if this node has not applied that entry.
         let range = id.index..=id.index.min(self.reads.state.progress.applied().index);
-        let lookup =
-            self.scan(Filter { ids: vec![id], ..Filter::default() }, range, lookup).await?;
+        let filter = Filter { ids: vec![id], ..Filter::default() };
+        let lookup = Box::new(ShapeLookup { viewer: viewer.clone(), shape: None });
+        let lookup = self.scan(filter, range, lookup).await?;
+
         lookup.shape.map(Some).ok_or_else(|| {
             Error::Refused(
                 Code::InvalidRequest,
@@ -162,105 +205,128 @@ impl<'a> Search<'a> {
             filter,
         };
         while query.first <= query.last {
-            let (mut page, member) = self.page(&query).await?;
+            let FoundPage { mut page, source } = self.page(&query).await?;
             visitor.page(&page);
+
+            // The next query covers the rest of the range.
             if V::IS_BACKWARD {
                 query.last = page.first - 1;
                 page.writes.reverse();
             } else {
                 query.first = page.last + 1;
             }
+
+            // Decoding takes a thread, which returns whenever chunks must be fetched.
             let mut writes = VecDeque::from(page.writes);
             while !writes.is_empty() {
-                let flow;
-                (flow, visitor, writes) = self
-                    .blocking(move || {
-                        (feed_small_writes(&mut *visitor, &mut writes), visitor, writes)
-                    })
-                    .await?;
-                match flow.map_err(unreadable)? {
-                    ControlFlow::Break(()) => return Ok(visitor),
-                    ControlFlow::Continue(Some(write)) => {
-                        visitor = self.feed_large_write(visitor, write, member.as_deref()).await?;
+                let feed = move || (feed_small_writes(&mut *visitor, &mut writes), visitor, writes);
+                let stop;
+                (stop, visitor, writes) = self.blocking(feed).await?;
+                match stop.map_err(unreadable)? {
+                    FeedStop::EndOfPage => {}
+                    FeedStop::VisitorIsDone => return Ok(visitor),
+                    FeedStop::LargeWrite(write) => {
+                        visitor = self.feed_large_write(visitor, write, &source).await?;
                     }
-                    ControlFlow::Continue(None) => {}
                 }
             }
         }
         Ok(visitor)
     }
 
+    /// Feeds the chunks of a write, and then the rows that the page itself holds.
     async fn feed_large_write<V: Visitor + Send + 'static>(
         &self,
         mut visitor: Box<V>,
         write: Arc<Write>,
-        member: Option<&str>,
+        source: &Source,
     ) -> Result<Box<V>, Error> {
-        for number in 0..=write.chunks.len() {
-            let query =
-                write.chunks.get(number).map(|chunk| ChunkQuery { write: write.id, chunk: *chunk });
-            if query.is_some_and(|query| !visitor.accepts_chunk(query.chunk.length)) {
+        for chunk in &write.chunks {
+            if !visitor.accepts_chunk(chunk.length) {
                 continue;
             }
-            let changes = match (query, member) {
-                (None, _) => write.rows.clone(),
-                (Some(query), None) => self.local_chunk(query).await?,
-                (Some(query), Some(member)) => {
+            let query = ChunkQuery { write: write.id, chunk: *chunk };
+            let rows = match source {
+                Source::ThisNode => self.local_chunk(query).await?,
+                Source::Member(member) => {
                     self.call(member, RpcRequest::HistoryChunk(query)).await?
                 }
             };
-            let write = Arc::clone(&write);
+
             let wants_more;
-            (wants_more, visitor) =
-                self.blocking(move || (visitor.rows(&write, &changes), visitor)).await?;
-            if !wants_more.map_err(unreadable)? {
-                break;
+            (wants_more, visitor) = self.feed_rows(visitor, &write, rows).await?;
+            if !wants_more {
+                return Ok(visitor);
             }
         }
+
+        let (_, visitor) = self.feed_rows(visitor, &write, write.rows.clone()).await?;
         Ok(visitor)
     }
 
-    /// Returns the next page, and the other member that has it. A gap is one that all reachable members have.
-    async fn page(&mut self, query: &PageQuery) -> Result<(Page, Option<String>), Error> {
-        let mut page = self.local_page(query.clone()).await?;
-        if !page.is_gap {
-            return Ok((page, None));
+    /// Feeds some rows of a write, and returns whether the visitor wants the others.
+    async fn feed_rows<V: Visitor + Send + 'static>(
+        &self,
+        mut visitor: Box<V>,
+        write: &Arc<Write>,
+        rows: Bytes,
+    ) -> Result<(bool, Box<V>), Error> {
+        let write = Arc::clone(write);
+        let feed = move || visitor.rows(&write, &rows).map(|wants_more| (wants_more, visitor));
+        self.blocking(feed).await?.map_err(unreadable)
+    }
+
+    /// Returns the next page. It is a gap only if no reachable member has its entries.
+    async fn page(&mut self, query: &PageQuery) -> Result<FoundPage, Error> {
+        let page = self.local_page(query.clone()).await?;
+        let mut found = FoundPage { page, source: Source::ThisNode };
+        if !found.page.is_gap {
+            return Ok(found);
         }
-        let query = PageQuery { first: page.first, last: page.last, ..query.clone() };
-        let (mut source, mut failed) = (None, Vec::new());
-        let mut responses = FuturesUnordered::new();
-        for member in &self.members {
-            responses.push(self.remote_page(member.clone(), &query));
-        }
-        while source.is_none()
-            && let Some((member, response)) = responses.next().await
-        {
+
+        // Request the missing entries from all members, and take the first page that has some.
+        let query = PageQuery { first: found.page.first, last: found.page.last, ..query.clone() };
+        let mut responses: FuturesUnordered<_> =
+            self.members.iter().map(|member| self.remote_page(member.clone(), &query)).collect();
+        let mut failed = Vec::new();
+        while let Some((member, response)) = responses.next().await {
             match response {
+                // Only the entries that both nodes lack remain a gap.
                 Some(other) if other.is_gap => {
-                    page = Page::gap(page.first.max(other.first), page.last.min(other.last));
+                    let Page { first, last, .. } = found.page;
+                    found.page = Page::gap(first.max(other.first), last.min(other.last));
                 }
-                Some(other) => (page, source) = (other, Some(member)),
+                Some(page) => {
+                    found = FoundPage { page, source: Source::Member(member) };
+                    break;
+                }
                 None => failed.push(member),
             }
         }
         drop(responses);
+
+        // A member that has failed would delay every later page too.
         self.members.retain(|member| !failed.contains(member));
-        Ok((self.reads.state.history.omit_forgotten(page), source))
+
+        // The member may not have applied the request to forget some writes yet.
+        found.page = self.reads.state.history.omit_forgotten(found.page);
+        Ok(found)
     }
 
+    /// Requests a page from a member. Returns the member, and the page if it is a valid response.
     async fn remote_page(&self, member: String, query: &PageQuery) -> (String, Option<Page>) {
-        let response =
-            self.call(&member, RpcRequest::HistoryPage(query.encode_to_vec().into())).await;
+        let request = RpcRequest::HistoryPage(query.encode_to_vec().into());
+        let response = self.call(&member, request).await;
         let page = response.ok().and_then(|bytes| Page::decode(bytes).ok());
-        (
-            member,
-            page.filter(|page| {
-                [query.first, page.first, query.start(), page.last, query.last].is_sorted()
-            }),
-        )
+
+        // A scan advances only if the page lies within the query and includes its starting point.
+        let is_valid = |page: &Page| {
+            [query.first, page.first, query.start(), page.last, query.last].is_sorted()
+        };
+        (member, page.filter(is_valid))
     }
 
-    /// Serves another member, which may be slightly ahead.
+    /// Serves a page to another member, which may have applied a few more entries than this node.
     pub(crate) async fn serve_page(&self, query: Bytes) -> Result<Bytes, Error> {
         let query = PageQuery::decode(query).map_err(unreadable)?;
         drop(self.reads.state.progress.wait_applied(query.last, CATCH_UP_TIMEOUT).await);
@@ -272,27 +338,27 @@ impl<'a> Search<'a> {
         self.blocking(move || history.omit_forgotten(history.page(&query))).await
     }
 
+    /// Reads a chunk of a large write's rows from this node's records.
     pub(crate) async fn local_chunk(&self, query: ChunkQuery) -> Result<Bytes, Error> {
         let history = Arc::clone(&self.reads.state.history);
         self.blocking(move || history.chunk(query)).await?.map_err(|error| {
-            let (node, write) = (&self.reads.base.identity.name, query.write);
-            unreadable(format!("history/{write}.rows on node {node}: {error}; repeat the request to use another member"))
+            unreadable(format!(
+                "history/{}.rows on node {}: {error}; repeat the request to use another member",
+                query.write, self.reads.base.identity.name
+            ))
         })
     }
 
+    /// Requests a page or a chunk from a member.
     async fn call(&self, member: &str, request: RpcRequest) -> Result<Bytes, Error> {
-        match self
-            .reads
-            .replication
-            .client
-            .call(member, request, self.credentials.clone(), MEMBER_TIMEOUT)
-            .await?
-        {
+        let client = &self.reads.replication.client;
+        match client.call(member, request, self.credentials.clone(), MEMBER_TIMEOUT).await? {
             RpcResponse::History(bytes) => Ok(bytes),
             _ => Err(unreadable(format!("{member} sent an unexpected response"))),
         }
     }
 
+    /// Runs work that reads files or decodes rows, on a thread that may block.
     pub(super) async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -306,22 +372,24 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Feeds writes up to the first whose rows must be fetched, and returns that one.
+/// Feeds writes up to the first whose rows must be fetched.
 fn feed_small_writes(
     visitor: &mut impl Visitor,
     writes: &mut VecDeque<Write>,
-) -> Result<ControlFlow<(), Option<Arc<Write>>>, Damaged> {
+) -> Result<FeedStop, Damaged> {
     while let Some(write) = writes.pop_front() {
-        match visitor.write(&write) {
-            ControlFlow::Break(()) => return Ok(ControlFlow::Break(())),
-            ControlFlow::Continue(false) => {}
-            ControlFlow::Continue(true) if write.chunks.is_empty() => {
-                visitor.rows(&write, &write.rows)?;
-            }
-            ControlFlow::Continue(true) => return Ok(ControlFlow::Continue(Some(Arc::new(write)))),
+        let ControlFlow::Continue(wants_rows) = visitor.write(&write) else {
+            return Ok(FeedStop::VisitorIsDone);
+        };
+        if !wants_rows {
+            continue;
         }
+        if !write.chunks.is_empty() {
+            return Ok(FeedStop::LargeWrite(Arc::new(write)));
+        }
+        visitor.rows(&write, &write.rows)?;
     }
-    Ok(ControlFlow::Continue(None))
+    Ok(FeedStop::EndOfPage)
 }
 
 fn unreadable(error: impl std::fmt::Display) -> Error {

@@ -1,0 +1,126 @@
+//! Gives the archive access to the node.
+
+use std::{fs, path::PathBuf, sync::Arc, time::Duration};
+
+use rq_archive::{Database, DatabaseWriter, Error, Leadership, TakeSnapshot};
+use rq_node::{ChangedPage, Node, PageReaderHandle, PageSet};
+use tokio::runtime::Handle;
+
+/// Adapts the node to the archive's [`Database`] trait.
+pub(super) struct ArchiveSource {
+    pub(super) node: Node,
+    pub(super) runtime: Handle,
+    /// Stores the reason while writes are refused.
+    pub(super) refusal_file: PathBuf,
+}
+
+impl Database for ArchiveSource {
+    fn leadership(&self) -> Option<Leadership> {
+        Some(Leadership { term: Some(self.node.leading_term()?) })
+    }
+
+    fn owner(&self) -> String {
+        format!("cluster {}", self.node.cluster_id().unwrap_or_default())
+    }
+
+    fn is_ready(&self) -> bool {
+        self.node.is_operational()
+    }
+
+    fn is_alone(&self) -> bool {
+        self.node.is_alone()
+    }
+
+    fn applied(&self) -> u64 {
+        self.node.applied_index()
+    }
+
+    fn advance(&self) {
+        let node = self.node.clone();
+        self.runtime.spawn(async move { node.write_blank().await });
+    }
+
+    fn track(&self, gently: bool) -> Result<TakeSnapshot, Error> {
+        let mut take_snapshot = self.node.track_pages(gently);
+        Ok(Box::new(move || Ok(take_snapshot()?)))
+    }
+
+    fn resume_tracking(&self) -> Option<TakeSnapshot> {
+        let mut take_snapshot = self.node.resume_page_tracking()?;
+        let take_snapshot: TakeSnapshot = Box::new(move || Ok(take_snapshot()?));
+        Some(take_snapshot)
+    }
+
+    fn admit_copy(&self, bytes: u64) -> Result<(), Error> {
+        self.node.admit_temporary_file(bytes).map_err(|shortage| {
+            Error::Database(format!("not enough free disk space for a temporary file: {shortage}"))
+        })
+    }
+
+    fn has_space_for(&self, bytes: u64) -> bool {
+        self.node.admits_archive_file(bytes)
+    }
+
+    fn awaited(&self) -> u64 {
+        self.node.awaited_in_archive()
+    }
+
+    fn record_archived(&self, index: u64) {
+        self.node.record_archived(index);
+    }
+
+    fn refuse_writes(&self, reason: Option<&str>) {
+        if !self.node.refuse_writes(reason) {
+            return;
+        }
+
+        if let Some(reason) = reason {
+            tracing::warn!(component = "archive", "{reason}");
+            super::write_note(&self.refusal_file, reason);
+        } else {
+            tracing::info!(component = "archive", "writes are accepted again");
+            drop(fs::remove_file(&self.refusal_file));
+        }
+    }
+
+    fn has_application(&self) -> bool {
+        self.node.has_mounted_application()
+    }
+
+    fn inherit_application(&self) {
+        self.node.inherit_mounted_application();
+    }
+
+    fn writer(&self) -> Option<&dyn DatabaseWriter> {
+        Some(self)
+    }
+
+    fn wait_archived(&self, index: u64, timeout: Duration) -> bool {
+        // Spawn a task, which ends with the runtime: a timer that outlives the runtime panics.
+        let node = self.node.clone();
+        let waiting = self.runtime.spawn(async move { node.wait_archived(index, timeout).await });
+        self.runtime.block_on(waiting).unwrap_or(false)
+    }
+}
+
+impl DatabaseWriter for ArchiveSource {
+    fn changed_pages(&self) -> Vec<ChangedPage> {
+        self.node.changed_pages()
+    }
+
+    fn report_changed_pages(&self, pages: &[ChangedPage]) {
+        self.node.report_changed_pages(pages);
+    }
+
+    fn pages_written_since(&self, index: u64) -> Option<PageSet> {
+        self.node.pages_written_since(index)
+    }
+
+    fn guard_upload(&self) -> rq_blob::SpaceGuard {
+        Arc::new(self.node.guard_upload())
+    }
+
+    fn limit_reader(&self, reader: PageReaderHandle) {
+        self.runtime.spawn(self.node.limit_archive_reader(reader));
+    }
+}
