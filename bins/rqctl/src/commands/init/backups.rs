@@ -43,7 +43,7 @@ pub(super) fn write(args: &Init, staging: &Path, directory: &Path) -> Result<(),
         );
     }
     let jobs = format!(
-        "0 3 * * * {environment}{rqctl} backup create {backups} --profile {} -q --compress=zstd --retries 5{encryption} && \
+        "0 3 * * * {environment}{rqctl} backup create {backups} --profile {} -q --compress=zstd --retries 5 --timeout 6h{encryption} && \
          {rqctl} backup prune {backups} -q --yes --keep-daily 14 --keep-weekly 8 --keep-monthly 12\n\
          0 5 * * 0 {drill}\n",
         profile_name(&args.name)
