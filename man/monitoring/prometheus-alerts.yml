@@ -48,7 +48,11 @@ groups:
           description: "Run rqctl status for details and the next step."
       - alert: RqLinkBroken
         # The links to a node that is down are broken too. RqNodeDown or RqNodeMissing reports that.
-        expr: max by (job, instance, member) (rq_link_broken) == 1 and on (job) count by (job) (rq_members) >= max by (job) (rq_members)
+        expr: >-
+          max by (job, instance, member) (rq_link_broken) == 1 and on (job, instance, member) (
+            rq_link_broken and on (job, member) (rq_node_info or rq_link_broken == 0)
+            or rq_link_broken and on (job) count by (job) (rq_members) >= max by (job) (rq_members)
+          )
         for: 2m
         labels: { severity: critical }
         annotations:

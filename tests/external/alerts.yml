@@ -138,6 +138,19 @@ tests:
         exp_samples:
           - { labels: '{alertname="RqVoterLags"}', value: 1 }
           - { labels: '{alertname="RqNoSpaceForSnapshot",instance="b"}', value: 1 }
+  - name: one read replica is offline, and the link to another is broken
+    interval: 1m
+    input_series:
+      - { series: 'rq_members{job="rq",instance="a"}', values: 3+0x20 }
+      - { series: 'rq_members{job="rq",instance="b"}', values: 3+0x20 }
+      - { series: 'rq_node_info{job="rq",instance="b",member="running"}', values: 1+0x20 }
+      - { series: 'rq_link_broken{job="rq",instance="a",member="running",traffic="entries"}', values: 1+0x20 }
+      - { series: 'rq_link_broken{job="rq",instance="a",member="offline",traffic="entries"}', values: 1+0x20 }
+    promql_expr_test:
+      - expr: count by (member) (ALERTS{alertname="RqLinkBroken",alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{member="running"}', value: 1 }
   - name: a link is broken in one cluster, and a node is down in another
     interval: 1m
     input_series:

@@ -35,6 +35,8 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(blocked_writes_are_reported_and_resume_after_the_repair, need_network),
         suite!(the_runbook_replaces_a_node_behind_a_broken_link, need_network),
         suite!(a_read_replica_behind_a_broken_link_is_unready, need_network),
+        suite!(a_replica_that_only_the_leader_reaches_is_reported_truly, need_network),
+        suite!(nodes_are_ready_again_after_a_congested_link_has_recovered, need_network),
         suite!(a_follower_without_heartbeats_reports_the_leader, need_network),
         suite!(packet_loss_breaks_no_link, need_network),
         suite!(a_large_entry_breaks_no_slow_link, need_network),
@@ -83,6 +85,12 @@ fn wait_until_unready(cluster: &Cluster, member: usize, reason: &str) {
     cluster.wait(reason, || {
         let response = cluster.node(member).get("/readyz?timeout=1s");
         (response.status == 503 && response.text().contains(reason)).then_some(())
+    });
+    cluster.wait("the metric and the status agree", || {
+        let node = cluster.node(member);
+        let agrees = node.get("/metrics").text().contains("rq_ready 0")
+            && node.get("/status").json()["store"]["ready"] == false;
+        agrees.then_some(())
     });
     assert_eq!(cluster.node(member).get("/readyz?noleader").status, 200);
     assert_eq!(cluster.node(member).get("/db/query?level=none&q=SELECT+1").status, 200);
@@ -226,6 +234,48 @@ fn a_read_replica_behind_a_broken_link_is_unready() {
         &["Available, with", "1 more may fail", "Node n4 receives no writes"],
     );
     (0..3).for_each(|voter| wait_for_write(&cluster, voter));
+}
+
+fn a_replica_that_only_the_leader_reaches_is_reported_truly() {
+    let cluster = start(three_voters(1));
+    let leader = cluster.wait_leader();
+    let followers = followers_of(leader);
+    for follower in followers {
+        cluster.network().unwrap().set_both(follower, 3, Link { cut: true, ..Link::default() });
+    }
+    wait_for_status(&cluster, leader, &["All is well"]);
+    wait_for_status(&cluster, followers[0], &["the leader reaches node n4"]);
+    let (_, status) = rqctl(&cluster, followers[0], "status");
+    assert!(!status.contains("unreachable") && !status.contains("remove"), "{status}");
+
+    let (code, output) = rqctl(&cluster, leader, &format!("node drain {}", Cluster::id(leader)));
+    assert_eq!(code, 0, "{output}");
+    assert!(
+        output.contains("cannot reach these read replicas, which receive no writes: n4"),
+        "{output}"
+    );
+}
+
+fn nodes_are_ready_again_after_a_congested_link_has_recovered() {
+    let cluster = start(three_voters(0));
+    let leader = cluster.wait_leader();
+    let [follower, _] = followers_of(leader);
+    let network = cluster.network().unwrap();
+
+    // The probes become rare on the slow link, which then passes no large packets at all.
+    let slow = Link { bytes_per_second: 2_500, ..Link::default() };
+    network.set_both(leader, follower, slow);
+    thread::sleep(Duration::from_secs(12));
+    network.set_both(leader, follower, Link { packet_bytes_max: 1000, ..slow });
+    wait_until_unready(&cluster, follower, "is broken");
+
+    network.heal();
+    let began = Instant::now();
+    cluster.wait("the follower is ready", || {
+        (cluster.node(follower).get("/readyz?timeout=1s").status == 200).then_some(())
+    });
+    println!("ready again after {:?}", began.elapsed());
+    wait_for_write(&cluster, follower);
 }
 
 /// The follower knows no leader, but its own connections to the leader work.

@@ -42,7 +42,7 @@ impl MemberStatus {
 pub(crate) fn transfer(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let state = member.state.as_ref().ok()?;
     let leader = cluster.leader()?.state.as_ref().ok()?;
-    if state.is_ready && !cluster.is_lagging(member) {
+    if state.is_operational && !cluster.is_lagging(member) {
         return None;
     }
     let page_size = leader.document["store"]["sqlite3"]["mem_stats"]["page_size"].as_u64();
@@ -127,7 +127,7 @@ mod tests {
             };
             let report = json!({ "temporary_bytes": temporary * 1_000_000, "lagging_voters": { "3": overdue } });
             let state = MemberStatus {
-                is_ready: true,
+                is_operational: true,
                 applied_index: if id == 3 { 9 } else { 10 },
                 database_bytes: 500_000_000,
                 free_bytes: (id == 3).then_some(free * 1_000_000),

@@ -46,8 +46,8 @@ pub struct MemberStatus {
     pub uptime: String,
     /// The current Raft term.
     pub term: u64,
-    /// Whether it reports itself ready.
-    pub is_ready: bool,
+    /// Whether it reports that it would be ready if all links worked.
+    pub is_operational: bool,
     /// The index of the last log entry applied to its database.
     pub applied_index: u64,
     /// Whether its data directory is new: it has no log, and cannot vote until a leader admits it again.
@@ -227,7 +227,7 @@ impl Cluster {
             // A node that cannot apply entries cannot become the leader, and its log fills its disk.
             state.disk.apply.obstacle().is_none()
                 && !state.is_blank
-                && (state.is_ready || !is_served)
+                && (state.is_operational || !is_served)
         });
         member.is_reachable() && is_fit && !(is_served && self.is_lagging(member))
     }
@@ -392,7 +392,7 @@ impl MemberStatus {
             release: Release::parse(&status.build.rq),
             uptime: status.node.uptime,
             term: store.raft.term,
-            is_ready: store.ready.unwrap_or(true),
+            is_operational: store.operational.or(store.ready).unwrap_or(true),
             applied_index: store.raft.applied_index,
             is_blank: store.open.is_object()
                 && store.cluster_id.is_none()

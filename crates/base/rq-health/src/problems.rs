@@ -80,7 +80,11 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
 fn unready_voter(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let leader = cluster.leader()?.state.as_ref().ok()?;
     let state = member.state.as_ref().ok()?;
-    if state.is_ready || !member.node.is_voter || !leader.is_ready || cluster.is_cut_off(member) {
+    if state.is_operational
+        || !member.node.is_voter
+        || !leader.is_operational
+        || cluster.is_cut_off(member)
+    {
         return None;
     }
     Some(Problem::new(
@@ -279,7 +283,7 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
     {
         let what = format!("node {id} is {lag} entries behind");
         problems.push(Problem::new(what, "check again: the replication lag should shrink"));
-    } else if cluster.lag(member) > Some(0) && state.applied_index == 0 && !state.is_ready {
+    } else if cluster.lag(member) > Some(0) && state.applied_index == 0 && !state.is_operational {
         let advice = "wait: the database is being transferred, or will be after a load finishes";
         problems.push(Problem::new(format!("node {id} does not have the database yet"), advice));
     }
@@ -396,7 +400,7 @@ mod tests {
             Member {
                 node,
                 error_codes: Some(codes.map(|(_, code)| (*code).to_owned()).collect()),
-                state: Ok(MemberStatus { is_ready: true, ..MemberStatus::default() }),
+                state: Ok(MemberStatus { is_operational: true, ..MemberStatus::default() }),
             }
         };
         Cluster { members: errors.into_iter().enumerate().map(member).collect() }
@@ -467,7 +471,7 @@ mod tests {
         assert_eq!(problems(&whole), []);
         let mut joining = whole.clone();
         joining.members[0].state.as_mut().unwrap().applied_index = 5;
-        joining.members[2].state.as_mut().unwrap().is_ready = false;
+        joining.members[2].state.as_mut().unwrap().is_operational = false;
         assert_eq!(problems(&joining)[0].what, "node 3 does not have the database yet");
         let transfer = serde_json::json!({ "round": 1, "page_count": 4, "pages_sent": 1 });
         joining.members[0].state.as_mut().unwrap().applied_index = 5000;

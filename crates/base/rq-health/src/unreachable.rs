@@ -73,6 +73,15 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
             "check that this machine can reach its address, and that the user has the status permission",
         ));
     };
+    if !member.node.is_voter && cluster.witness_of(member).is_some_and(Member::is_leader) {
+        return Some(Problem::new(
+            format!(
+                "the leader reaches node {id}, but the node that was queried does not: {error}"
+            ),
+            "check the network between them before that node becomes the leader: rqctl runbook split-network",
+        ));
+    }
+
     let has_quorum = cluster.votes(None).spare().is_some();
     let remove = rq_text::command_line(&["rqctl", "node", "remove", id]);
     let advice = if member.is_in_other_cluster() {

@@ -48,8 +48,8 @@ impl Verdict {
             Some(spare) => format!("{spare} more may fail"),
         };
         let status = leader.state.as_ref().ok();
-        let awaits_restore =
-            status.is_some_and(|it| !it.is_ready && it.document["archive"]["foreign"].is_object());
+        let awaits_restore = status
+            .is_some_and(|it| !it.is_operational && it.document["archive"]["foreign"].is_object());
         let (state, tone) = match votes.spare() {
             None => ("Writes are blocked", Tone::Bad),
             Some(_) if cluster.refusal().is_some() || awaits_restore => {

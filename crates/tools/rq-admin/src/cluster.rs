@@ -144,7 +144,8 @@ async fn with_states(mut cluster: Cluster, client: &Client) -> Cluster {
 
 /// Looks up a member that the queried node cannot reach through a node that can.
 async fn find_hidden(cluster: &Cluster, member: &Member, client: &Client) -> Option<Member> {
-    if !cluster.is_behind_broken_link(member) {
+    // Only the leader probes its links to read replicas, so no other link to one is known as broken.
+    if member.node.is_voter && !cluster.is_behind_broken_link(member) {
         return None;
     }
     let witness = cluster.witness_of(member)?.client(client).ok()?;

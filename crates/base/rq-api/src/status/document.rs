@@ -111,6 +111,8 @@ parts! {
         cluster_id: Option<String>,
         /// Whether the node is ready.
         ready: Option<bool>,
+        /// Whether the node would be ready if all links worked.
+        operational: Option<bool>,
         /// The node's current problems.
         impairments: Vec<String>,
         /// Free bytes on its disk.

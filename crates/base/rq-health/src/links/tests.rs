@@ -23,7 +23,7 @@ fn cluster(count: u32, broken: &str) -> Cluster {
         };
         let node =
             Node { id, address: String::new(), is_voter: true, contact, warning: String::new() };
-        let state = MemberStatus { is_ready: true, document, ..MemberStatus::default() };
+        let state = MemberStatus { is_operational: true, document, ..MemberStatus::default() };
         Member { node, error_codes: None, state: Ok(state) }
     };
     Cluster { members: (1..=count).map(member).collect() }
@@ -51,7 +51,7 @@ fn the_verdict_counts_only_majorities_that_reach_each_other() {
 #[test]
 fn either_end_of_a_broken_link_may_be_stopped_but_not_the_third_voter() {
     let mut cluster = cluster(3, "12 21");
-    cluster.members[1].state.as_mut().unwrap().is_ready = false;
+    cluster.members[1].state.as_mut().unwrap().is_operational = false;
     let may_stop = ["1", "2", "3"].map(|id| cluster.votes_while_stopped(id).spare().is_some());
     assert_eq!(may_stop, [true, true, false]);
 }
@@ -100,7 +100,7 @@ fn the_links_of_an_unreachable_member_come_from_a_member_that_reaches_it() {
 #[test]
 fn an_unready_voter_is_a_problem_before_its_link_is_known_to_be_broken() {
     let mut cluster = cluster(3, "");
-    cluster.members[1].state.as_mut().unwrap().is_ready = false;
+    cluster.members[1].state.as_mut().unwrap().is_operational = false;
     assert_eq!(crate::problems(&cluster)[0].what, "node 2 is not ready");
 }
 

@@ -1,20 +1,13 @@
 //! `/readyz`: whether this node may be sent requests.
 
-use std::time::Duration;
-
 use http::StatusCode;
-use rq_api::{ready::Readiness, results::Results};
-use rq_node::{Error, Level, Node, Request, Route, Unready};
-use rq_sql::Statement;
+use rq_api::ready::Readiness;
+use rq_node::{Error, Unready};
 
 use crate::{
     observe::status::removal_warning,
     server::{respond::Reply, service::HttpCall},
 };
-
-/// The default timeout of the test query. It includes the wait for a connection: if all are busy for longer, this node
-/// cannot serve other clients either.
-const TEST_QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Handles `/readyz`: reports whether the node can serve requests.
 pub(crate) async fn ready(call: &HttpCall<'_>) -> Reply {
@@ -54,34 +47,8 @@ async fn examine(call: &HttpCall<'_>) -> Readiness {
         };
         return Readiness::NotSynced { error };
     }
-    match tokio::time::timeout(TEST_QUERY_TIMEOUT.min(call.timeout()), run_test_query(node)).await {
-        Ok(Ok(())) => Readiness::Ready { synced },
-        Ok(Err((error, rows))) => Readiness::DatabaseFailed { synced, error, rows },
-        Err(_elapsed) => {
-            let error = "timeout waiting for a read".to_owned();
-            Readiness::DatabaseFailed { synced, error, rows: "[]".to_owned() }
-        }
+    match node.check_reads(call.timeout()).await {
+        Ok(()) => Readiness::Ready { synced },
+        Err(error) => Readiness::DatabaseFailed { synced, error, rows: "[]".to_owned() },
     }
-}
-
-/// Runs `SELECT 1`. On failure, returns the error and the rows received.
-async fn run_test_query(node: &Node) -> Result<(), (String, String)> {
-    const EXPECTED: &str = r#"{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}"#;
-    let statements = vec![Statement::new("SELECT 1")];
-    let read =
-        Request { timeout: Some(TEST_QUERY_TIMEOUT), ..Request::query(statements, Level::None) };
-    let found = async { node.run(read, &Route::HERE).await?.collect().await };
-    let (found, _) = found.await.map_err(|error| (error.to_string(), "[]".to_owned()))?;
-    let mut results =
-        Results::new(rq_api::results::Options::default(), rq_api::results::Limits::default());
-    for result in &found {
-        result.outcome.replay(result.elapsed, &mut results);
-    }
-    let encoded = results
-        .finish(&rq_api::results::Envelope::default())
-        .map_err(|error| (error.to_string(), "[]".to_owned()))?;
-    if encoded.body == EXPECTED.as_bytes() {
-        return Ok(());
-    }
-    Err(("<nil>".to_owned(), String::from_utf8_lossy(&encoded.body).into_owned()))
 }

@@ -16,6 +16,8 @@ metrics! {
     // The process
     BUILD_INFO: Gauge "rq_build_info"
         "Always 1; the label gives the version of rqd.";
+    NODE_INFO: Gauge "rq_node_info"
+        "Always 1; the label gives the node ID.";
     PROCESS_START_TIME_SECONDS: Gauge "process_start_time_seconds"
         "Start time of the process, in seconds since the Unix epoch.";
     PROCESS_RESIDENT_MEMORY_BYTES: Gauge "process_resident_memory_bytes"
@@ -31,7 +33,7 @@ metrics! {
 
     // Health
     READY: Gauge "rq_ready"
-        "Whether the node is ready to serve requests.";
+        "Whether the node is ready to serve requests, as /readyz reports.";
     IMPAIRED: Gauge "rq_impaired"
         "Whether the node has a problem of this kind; /status has the details.";
     JOB_STALLED: Gauge "rq_job_stalled"

@@ -41,6 +41,9 @@ pub(crate) fn collect(service: &Service) -> Vec<Family> {
     let mut out = Families::default();
     this_process(&mut out, service);
     let node = service.slot.get().map(|node| (node, node.status()));
+    if let Some((_, status)) = &node {
+        out.add(catalog::NODE_INFO, &[("member", &status.node_id)], true);
+    }
     out.set(catalog::READY, node.as_ref().is_some_and(|(_, status)| status.ready));
     if let Some((node, status)) = &node {
         // A node that follows an archive is the leader only of its own, empty database. Reporting that would hide a cluster

@@ -402,6 +402,7 @@ fn store(service: &Service, status: &Status) -> shown::Store {
         node_id: status.node_id.clone(),
         cluster_id: service.slot.get().and_then(Node::cluster_id),
         ready: Some(status.ready),
+        operational: Some(status.operational),
         impairments: status.impairments.iter().map(impairment::message).collect(),
         dir_free: status.free_bytes,
         raft: raft(status, service.options.cluster.compress),

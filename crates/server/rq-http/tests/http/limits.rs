@@ -456,7 +456,7 @@ fn slow_reads_do_not_starve_other_requests() {
 
 /// The pool of the fixture has 16 connections.
 #[test]
-fn readiness_does_not_wait_for_a_reader_longer_than_its_timeout() {
+fn busy_readers_do_not_make_a_node_unready() {
     let fixture = Fixture::start(|_| {});
     let node = fixture.slot.get().unwrap().clone();
     let mut busy: Vec<_> = (0..16).map(|_| fixture.connect()).collect();
@@ -464,13 +464,7 @@ fn readiness_does_not_wait_for_a_reader_longer_than_its_timeout() {
         client.send(format!("GET {ENDLESS} HTTP/1.1\r\nHost: x\r\n\r\n"));
     }
     eventually("all connections are taken", || node.status().database.readers_busy == 16);
-    // A query can release its connection once, when it turns out to be long.
-    let probe = || fixture.get("/readyz?timeout=300ms");
-    eventually("the queries keep their connections", || probe().status != 200);
-    probe().expect(
-        503,
-        "[+]node ok\n[+]leader ok\n[+]store ok\n[+]db not ok: (timeout waiting for a read, [])",
-    );
-    drop(busy);
-    eventually("it is ready again", || fixture.get("/readyz?timeout=5s").status == 200);
+    for _ in 0..20 {
+        assert_eq!(fixture.get("/readyz").status, 200);
+    }
 }

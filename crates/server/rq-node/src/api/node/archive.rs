@@ -26,7 +26,7 @@ impl Node {
         let term = inner.replication.consensus.term();
         (inner.replication.consensus.leads()
             && inner.state.progress.applied().term == term
-            && inner.is_ready())
+            && inner.is_operational())
         .then_some(term)
     }
 

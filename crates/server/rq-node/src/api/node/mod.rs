@@ -21,6 +21,7 @@ pub(crate) mod requests;
 pub(crate) mod session_host;
 mod shrink;
 mod tagged;
+mod test_read;
 mod transactions;
 mod wiring;
 
@@ -56,6 +57,7 @@ pub struct Node {
 pub(crate) struct Inner {
     /// Whether this node has caught up since it was opened; see [`Inner::has_caught_up`].
     caught_up: AtomicBool,
+    test_read: test_read::TestRead,
     maintenance_threads: Mutex<Vec<PeriodicThread>>,
     session_host: OnceLock<Weak<dyn session_host::SessionHost>>,
     relay_handler: OnceLock<relay::RelayHandler>,

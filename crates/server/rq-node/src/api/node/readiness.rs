@@ -1,13 +1,20 @@
 //! Decides whether this node can serve writes and linearizable reads.
 //!
-//! [`Node::is_ready`] judges the node itself. [`Node::check_ready`] also judges its way to the
-//! leader, and the leader's way to a majority. Replication lag alone makes no node unready.
+//! One function judges the node, its way to the leader, and the leader's way to a majority.
+//! [`Node::check_ready`] gives it a new report of the leader, and [`Node::is_ready`] the last one.
+//! Replication lag alone makes no node unready.
+//!
+//! [`Node::is_operational`] judges only the node itself. The archive and the tools' counts of the
+//! quorum use that, because a node behind a broken link would work under another leader.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
 use rq_health::links::Traffic;
 
-use crate::{Member, Node, api::node::Inner, replication::raft::consensus::View};
+use crate::{
+    Member, Node, api::node::Inner, control::probes::LeaderReport,
+    replication::raft::consensus::View,
+};
 
 /// Why clients must not be sent to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +41,60 @@ impl Node {
     /// The first reason why the node cannot.
     #[crate::boxed]
     pub async fn check_ready(&self, timeout: Duration, retries: u32) -> Result<(), Unready> {
+        // These faults need no response of the leader, which may take the whole timeout.
+        let leader = self.check_own_side()?;
+        if leader.id == self.id() {
+            return self.readiness(None);
+        }
+        let (contact, metadata) = self.inner().contact(leader, timeout, retries).await;
+        let report = contact.reached.map(|_| metadata.unwrap_or_default());
+        self.readiness(Some(report.map_err(|error| error.text)))
+    }
+
+    /// Whether this node can serve clients, as far as it knows without waiting for anything.
+    pub fn is_ready(&self) -> bool {
+        let inner = self.inner();
+        if inner.state.health.log_hangs() {
+            drop(self.start_test_read());
+        }
+        !inner.test_read.is_overdue()
+            && self.readiness(inner.control.probes.leader_report()).is_ok()
+    }
+
+    /// Whether the node is open, has a leader, has applied what it had at start, can apply more and has not stopped.
+    pub fn is_operational(&self) -> bool {
+        self.inner.is_operational() && self.apply_fault().is_none()
+    }
+
+    /// Judges this node. `report` is `None` if the leader is this node, or has not been contacted yet.
+    fn readiness(&self, report: Option<LeaderReport>) -> Result<(), Unready> {
+        let inner = self.inner();
+        let leader = self.check_own_side()?;
+        if let Some(report) = report {
+            let report = report.map_err(Unready::LeaderUnreachable)?;
+            if report.lacks_initial_database {
+                return Err(Unready::NotCaughtUp);
+            }
+            if report.lacks_majority {
+                return Err(leader_lacks_majority(&leader));
+            }
+            let own = &inner.base.identity;
+            if let Some(link) = report.broken_links.iter().find(|link| link.to == own.raft_id) {
+                return Err(Unready::Fault(link.named(own.name.clone()).describe(&report.name)));
+            }
+        }
+
+        if self.is_operational() {
+            return Ok(());
+        }
+        Err(match inner.control.checks.awaited_copy() {
+            Some(explanation) => Unready::Fault(explanation.text),
+            None => Unready::NotCaughtUp,
+        })
+    }
+
+    /// Checks this node's own faults and links, and returns the leader.
+    fn check_own_side(&self) -> Result<Member, Unready> {
         let inner = self.inner();
         if let Some(reason) = inner.state.health.stop_reason().or_else(|| self.apply_fault()) {
             return Err(Unready::Fault(reason));
@@ -43,24 +104,17 @@ impl Node {
         }
 
         let leader = self.leader().ok_or(Unready::NoLeader)?;
-        if leader.id != self.id() {
-            inner.check_leader(leader, timeout, retries).await?;
-        } else if inner.replication.consensus.links.lacks_majority() {
-            return Err(leader_lacks_majority(&leader));
+        let consensus = &inner.replication.consensus;
+        if leader.id == self.id() {
+            if consensus.links.lacks_majority() {
+                return Err(leader_lacks_majority(&leader));
+            }
+        } else if let Some(raft_id) = consensus.leader_state().leader
+            && let Some(link) = consensus.links.broken_link(raft_id, Traffic::Requests)
+        {
+            return Err(Unready::LeaderUnreachable(link.describe(self.id())));
         }
-
-        if self.is_ready() {
-            return Ok(());
-        }
-        Err(match inner.control.checks.awaited_copy() {
-            Some(explanation) => Unready::Fault(explanation.text),
-            None => Unready::NotCaughtUp,
-        })
-    }
-
-    /// Whether the node is open, has a leader, has applied what it had at start, can apply more and has not stopped.
-    pub fn is_ready(&self) -> bool {
-        self.inner.is_ready() && self.apply_fault().is_none()
+        Ok(leader)
     }
 
     /// The local fault that prevents this node from applying committed entries, if any: a full disk, an I/O error, a lock
@@ -84,41 +138,7 @@ fn leader_lacks_majority(leader: &Member) -> Unready {
 }
 
 impl Inner {
-    /// Checks that requests reach the leader, and that its entries reach this node and a majority.
-    async fn check_leader(
-        &self,
-        leader: Member,
-        timeout: Duration,
-        retries: u32,
-    ) -> Result<(), Unready> {
-        let own = &self.base.identity;
-        let consensus = &self.replication.consensus;
-        if let Some(raft_id) = consensus.leader_state().leader
-            && let Some(link) = consensus.links.broken_link(raft_id, Traffic::Requests)
-        {
-            return Err(Unready::LeaderUnreachable(link.describe(&own.name)));
-        }
-
-        let (contact, metadata) = self.contact(leader, timeout, retries).await;
-        if let Err(error) = contact.reached {
-            return Err(Unready::LeaderUnreachable(error.text));
-        }
-        let metadata = metadata.unwrap_or_default();
-        if metadata.lacks_initial_database {
-            return Err(Unready::NotCaughtUp);
-        }
-        if metadata.lacks_majority {
-            return Err(leader_lacks_majority(&contact.member));
-        }
-        match metadata.broken_links.iter().find(|link| link.to == own.raft_id) {
-            Some(link) => {
-                Err(Unready::Fault(link.named(own.name.clone()).describe(&metadata.name)))
-            }
-            None => Ok(()),
-        }
-    }
-
-    pub(super) fn is_ready(&self) -> bool {
+    pub(super) fn is_operational(&self) -> bool {
         let view = self.replication.consensus.view();
         let writes = &self.serving.writes;
         let lacks_initial_database = self.state.health.lacks_initial_database()

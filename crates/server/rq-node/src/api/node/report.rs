@@ -89,6 +89,7 @@ impl Node {
             member: own.cloned().unwrap_or_else(|| inner.own_member()),
             role: view.role,
             ready: self.is_ready(),
+            operational: self.is_operational(),
             impairments: inner.impairments(),
             transfers: inner.transfer_status(),
             raft: inner.raft_status(&view),

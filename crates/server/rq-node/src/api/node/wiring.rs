@@ -52,6 +52,7 @@ impl LowerLayers {
             state: self.state,
             base: self.base,
             caught_up: AtomicBool::new(false),
+            test_read: super::test_read::TestRead::default(),
             maintenance_threads: Mutex::default(),
             session_host: OnceLock::new(),
             relay_handler: OnceLock::new(),
@@ -165,6 +166,7 @@ impl LowerLayers {
         let probes = Arc::new(Probes {
             awaited_entries: Mutex::default(),
             survey: Mutex::default(),
+            last_leader_report: Arc::default(),
             base: Arc::clone(base),
             state: Arc::clone(state),
             replication: Arc::clone(replication),

@@ -184,8 +184,10 @@ pub struct Status {
     pub leader: Option<Member>,
     /// The node's role.
     pub role: Role,
-    /// Whether the node is open, has a leader, has applied what it had at start, and has not stopped.
+    /// See [`crate::Node::is_ready`].
     pub ready: bool,
+    /// See [`crate::Node::is_operational`].
+    pub operational: bool,
     /// The node's current impairments; empty if the node is healthy.
     pub impairments: Vec<Impairment>,
     /// Snapshots being sent to other members, and one being received.

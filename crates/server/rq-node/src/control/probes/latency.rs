@@ -1,13 +1,18 @@
 //! Measures the round-trip time and clock skew of the other members, and warns when either is too large.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
+use rq_sync::lock;
 use tokio::time::Instant;
 
 use crate::{
     Error,
     base::environment::Clock,
-    control::probes::Probes,
+    control::probes::{LeaderReport, Probes},
     replication::{
         raft::{
             latency::{Latencies, Latency, Sample},
@@ -18,7 +23,7 @@ use crate::{
 };
 
 /// The timeout of a probe.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 /// A warning needs this many samples, so that a brief stall does not cause one.
 const WARNING_SAMPLES_MIN: usize = 3;
 /// Clock skew above this, plus the measurement error, causes a warning.
@@ -84,6 +89,9 @@ pub(crate) struct Prober {
     clock: Arc<dyn Clock>,
     latencies: Arc<Latencies>,
     links: Arc<Links>,
+    /// The term and the node ID of the leader when the prober was created.
+    leader: Option<(u64, String)>,
+    last_leader_report: Arc<Mutex<Option<(u64, LeaderReport)>>>,
 }
 
 impl Prober {
@@ -102,6 +110,12 @@ impl Prober {
         let round_trip = sent_at.elapsed();
         let report = response.as_ref().ok().filter(|metadata| metadata.name == node_id);
         self.links.record_report(node_id, report.map(Metadata::link_report));
+        if let Some((term, leader)) = &self.leader
+            && leader == node_id
+        {
+            let outcome = report.cloned().ok_or_else(|| format!("node {leader} has not responded"));
+            *lock(&self.last_leader_report) = Some((*term, outcome));
+        }
 
         let metadata = response?;
         if metadata.name == node_id {
@@ -142,7 +156,11 @@ pub(super) fn log_changes(logged: &mut Vec<&'static str>, warnings: &[LatencyWar
 impl Probes {
     /// Creates a prober that records into this node's latencies.
     pub(crate) fn prober(&self) -> Prober {
+        let consensus = &self.replication.consensus;
+        let term = consensus.term();
         Prober {
+            leader: consensus.leader().map(|leader| (term, leader.id)),
+            last_leader_report: Arc::clone(&self.last_leader_report),
             client: self.replication.client.clone(),
             clock: Arc::clone(&self.base.environment.clock),
             latencies: Arc::clone(self.replication.consensus.latencies()),

@@ -30,11 +30,16 @@ pub(crate) struct Probes {
     pub(crate) awaited_entries: Mutex<BTreeMap<String, lag::AwaitedEntry>>,
     /// The last round, until it is taken.
     pub(crate) survey: Mutex<Option<Survey>>,
+    /// The outcome of the last probe of a leader, and that leader's term.
+    pub(crate) last_leader_report: Arc<Mutex<Option<(u64, LeaderReport)>>>,
 
     pub(crate) base: Arc<BaseLayer>,
     pub(crate) state: Arc<StateLayer>,
     pub(crate) replication: Arc<ReplicationLayer>,
 }
+
+/// What the leader has reported, or why it has not.
+pub(crate) type LeaderReport = Result<Metadata, String>;
 
 /// The result of one round of probes.
 pub(crate) struct Survey {
@@ -64,6 +69,7 @@ pub(crate) async fn watch(probes: Weak<Probes>) {
 
         // A slow probe must not keep a stopped node alive.
         drop(node);
+        let began = tokio::time::Instant::now();
         let samples = targets.iter().map(|(node_id, address)| prober.sample(node_id, address));
         let reports: Vec<Metadata> = join_all(samples).await.into_iter().flatten().collect();
         let Some(node) = probes.upgrade() else { return };
@@ -79,11 +85,21 @@ pub(crate) async fn watch(probes: Weak<Probes>) {
         node.track_lag(&reports, applied);
         *lock(&node.survey) = Some(Survey { reports, applied });
         drop(node);
-        tokio::time::sleep(PROBE_INTERVAL).await;
+
+        // A member that does not respond must not make the leader's report any older.
+        if began.elapsed() < latency::PROBE_TIMEOUT {
+            tokio::time::sleep(PROBE_INTERVAL).await;
+        }
     }
 }
 
 impl Probes {
+    /// The outcome of the last probe of the current leader, if there was one.
+    pub(crate) fn leader_report(&self) -> Option<LeaderReport> {
+        let (term, report) = lock(&self.last_leader_report).clone()?;
+        (term == self.replication.consensus.term()).then_some(report)
+    }
+
     /// Returns the last round, unless an earlier call has returned it.
     pub(crate) fn take_survey(&self) -> Option<Survey> {
         lock(&self.survey).take()

@@ -1,6 +1,6 @@
 //! Stores the measured round-trip time and clock skew of the other members.
 //!
-//! `cluster::latency` takes the samples. Timeouts that depend on the network read them here.
+//! `control::probes` takes the samples. Timeouts that depend on the network read them here.
 
 use std::{
     collections::{BTreeMap, VecDeque},

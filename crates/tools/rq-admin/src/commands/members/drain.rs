@@ -66,6 +66,7 @@ pub(super) struct Drained {
 enum Admission {
     Granted {
         is_held: bool,
+        was_leader: bool,
     },
     /// The node is needed at present, for this reason.
     Blocked(String),
@@ -136,12 +137,15 @@ pub(super) async fn drain(
     request: &DrainRequest<'_>,
 ) -> Result<Option<Drained>, Failure> {
     let DrainRequest { name, within, .. } = *request;
-    let is_held = match queue(context, client, request).await? {
-        Admission::Granted { is_held } => is_held,
+    let (is_held, was_leader) = match queue(context, client, request).await? {
+        Admission::Granted { is_held, was_leader } => (is_held, was_leader),
         Admission::Blocked(reason) => return Err(Failure::new(Exit::Refused, reason)),
         Admission::DryRun => return Ok(None),
     };
     let (cluster, leader) = settle(context, client, name, is_held, within).await?;
+    if was_leader {
+        leader::warn_of_unreached_replicas(client, &cluster, &leader).await;
+    }
     let open_transactions =
         wait_for_transactions(context, client, cluster.member(name)?, within).await;
     if open_transactions > 0 {
@@ -248,7 +252,10 @@ async fn admit(
         let leader = leader::transfer(client, cluster, None).await?;
         context.say(&format!("node {leader} is now the leader"));
     }
-    Ok(Attempt::Done(Admission::Granted { is_held: action.is_some() }))
+    Ok(Attempt::Done(Admission::Granted {
+        is_held: action.is_some(),
+        was_leader: member.is_leader(),
+    }))
 }
 
 /// Explains why the node cannot be drained at present.

@@ -8,7 +8,7 @@ use rq_health::LAG_ALLOWED;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},
-    terminal::Danger,
+    terminal::{self, Danger},
 };
 use serde_json::json;
 use tokio::time::sleep;
@@ -78,12 +78,35 @@ pub async fn run(context: &Context, command: &cli::Leader) -> Result<(), Failure
     let now = transfer(&client, &cluster, target).await?;
     let took = began.elapsed().as_millis();
     let term = cluster.member(&now)?.ask(&client).await.map(|state| state.term).ok();
+    warn_of_unreached_replicas(&client, &cluster, &now).await;
     let data = json!({ "leader": now, "before": leader, "term": term, "ms": took });
     let term = term.map_or_else(String::new, |term| format!(" in term {term}"));
     let text = format!(
         "node {now} is now the leader{term}, replacing node {leader}; the transfer took {took} ms"
     );
     context.changed(&text, &now, data, &context.command(&["leader", "transfer", &leader]))
+}
+
+/// Warns if a new leader cannot reach some read replicas, which then receive no writes.
+pub(super) async fn warn_of_unreached_replicas(client: &Client, cluster: &Cluster, leader: &str) {
+    if cluster.members.iter().all(|member| member.node.is_voter) {
+        return;
+    }
+    let Ok(direct) = cluster.member(leader).and_then(|leader| leader.client(client)) else {
+        return;
+    };
+    let Ok(seen) = Cluster::list(&direct).await else { return };
+
+    let replicas = seen.members.iter().filter(|member| !member.node.is_voter);
+    let unreached = replicas.filter(|replica| !replica.is_reachable());
+    let names: Vec<_> = unreached.map(|replica| replica.node.id.as_str()).collect();
+    if !names.is_empty() {
+        terminal::warn(&format!(
+            "node {leader}, the new leader, cannot reach these read replicas, which receive no writes: {}. If they \
+             are running, check the network, or transfer the leadership to another voter",
+            names.join(", ")
+        ));
+    }
 }
 
 async fn show(context: &Context, client: &Client) -> Result<(), Failure> {

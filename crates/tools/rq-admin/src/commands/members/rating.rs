@@ -205,7 +205,7 @@ fn agrees(cluster: &Cluster, membership: &MembershipStatus) -> bool {
 /// such a voter would look harmless.
 fn is_settled(cluster: &Cluster) -> bool {
     let voters = cluster.members.iter().filter(|member| member.node.is_voter);
-    voters.filter_map(|member| member.state.as_ref().ok()).all(|state| state.is_ready)
+    voters.filter_map(|member| member.state.as_ref().ok()).all(|state| state.is_operational)
 }
 
 /// Whether the cluster supports conditional changes, unlike rqlite, so that a missing version is a failure.

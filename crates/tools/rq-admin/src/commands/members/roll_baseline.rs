@@ -92,7 +92,7 @@ mod tests {
     fn findings(change: Change) -> Vec<Finding> {
         let mut states = [9000, 2000, 9000].map(|applied_index| MemberStatus {
             applied_index,
-            is_ready: true,
+            is_operational: true,
             makes_backups: true,
             ..MemberStatus::default()
         });

@@ -88,7 +88,7 @@ impl Connection {
         }
         if let Some((_, client)) = self.members.first()
             && let Ok(Ok(status)) = timeout(MEMBER_TIMEOUT, client.status()).await
-            && MemberStatus::read(status).is_ready
+            && MemberStatus::read(status).is_operational
             && !client.is_relayed().await
         {
             self.client = client.clone();

@@ -226,13 +226,26 @@ impl LinkWatch {
                 Ok(_) => break,
                 Err(error) => failure = error.into(),
             }
-            let is_congesting = failure.cause == Cause::NoResponse && self.pace.is_slow();
-            sleep(if is_congesting { self.pace.interval() } else { RETRY_PAUSE }).await;
+            sleep(self.retry_pause(failure.cause)).await;
         }
 
         tracing::info!(component = "mux", "the link for {traffic} to node {name} works again");
         self.set_failure(None);
         links.changed.notify_one();
+    }
+
+    /// The pause before the next probe of a broken link.
+    fn retry_pause(&self, cause: Cause) -> Duration {
+        if cause != Cause::NoResponse || !self.pace.is_slow() {
+            return RETRY_PAUSE;
+        }
+
+        // A node is unready until a link to or from the leader is found to work again.
+        if self.target.traffic == Traffic::Requests || self.links.leading_term().is_some() {
+            PROBE_INTERVAL
+        } else {
+            self.pace.interval()
+        }
     }
 
     /// Probes a link on which no connection could be opened. The lane needs a connection anyway, so

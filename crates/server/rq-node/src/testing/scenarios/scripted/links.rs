@@ -285,7 +285,9 @@ impl Story {
 
         // A leader that nobody can replace is not reported as the leader while it is silent.
         sleep_until(fault + REPORT_TIME).await;
+        let reported = Vec::from_iter(topology.nodes().map(|it| self.life(it).node.status().ready));
         let readiness = join_all(topology.nodes().map(|position| self.readiness(position))).await;
+        assert!(readiness.iter().map(Result::is_ok).eq(reported), "{readiness:?}");
         let mut writes_succeed = false;
         for position in topology.nodes().filter(|position| readiness[*position].is_ok()) {
             assert!(self.writes(position).await, "the ready node {position} does not write");
