@@ -322,7 +322,7 @@ fn a_script_has_savepoints_and_shows_its_rows_before_a_rollback() {
     let script = "BEGIN; UPDATE t SET n = 77; SELECT n FROM t; ROLLBACK; SELECT n FROM t;";
     assert_eq!(run(script), (0, "77\n10\n".to_owned(), String::new()));
     let (code, printed, said) = run("BEGIN; DELETE FROM nope; SELECT 1; ROLLBACK;");
-    assert_eq!((code, printed.as_str()), (0, ""), "{said}");
+    assert_eq!((code, printed.as_str()), (3, ""), "{said}");
     assert!(said.contains("statement 1 of the transaction: no such table: nope"), "{said}");
     let script =
         "SAVEPOINT a; UPDATE t SET n = 11; SAVEPOINT a; DELETE FROM t; ROLLBACK TO a; RELEASE a;
