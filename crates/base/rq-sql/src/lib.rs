@@ -12,6 +12,7 @@
 //! - [`access`]: whether a statement writes.
 //! - [`batch`]: whether a statement can run in batches of rows.
 //! - [`export`]: the statements with which other programs export a database.
+//! - [`foreign_keys`]: how rq's tools enforce foreign keys.
 //! - [`literal`]: values as SQL expressions.
 //! - [`messages`]: errors that another process recognizes by their text.
 //! - [`schema`]: the description of a table, the owners of shadow tables, and the comparison of
@@ -32,6 +33,7 @@ pub mod batch;
 pub mod calls;
 pub mod classify;
 pub mod export;
+pub mod foreign_keys;
 pub mod literal;
 pub mod messages;
 pub mod parameters;

@@ -186,6 +186,11 @@ impl HiddenLineDetector {
     pub const REFUSAL: &str = "a comment ends with a carriage return alone, so SQLite would ignore \
                                the text after it; end the comment with a line feed";
 
+    /// Whether the lines read so far end within a statement.
+    pub fn is_in_statement(&self) -> bool {
+        self.automaton.significant
+    }
+
     /// Reads the next chunk, and returns whether a comment hides text in it.
     pub fn finds_in(&mut self, chunk: &[u8]) -> bool {
         for &byte in chunk {

@@ -15,7 +15,7 @@
 //! | 8 | FTS5 ranks, geopoly and dates are rounded alike on all machines (`build/arithmetic.rs`); the entry's memory limit also bounds the compiler, within a running statement too, and counts the statement's own text and parameters (`statement/complexity.rs`); a lowered limit also bounds the schema, with temporary objects and direct edits (`apply/execute/schema_limit.rs`); a trigger on a shadow table cannot edit the schema; an entry can make all members forget their history; the membership can hold drains; groups of transactions (`apply/group.rs`), recorded IDs and floors (`ids`); an undo can roll the schema back (`apply/undo/steps.rs`); stamped on every entry once all members know them |
 //! | 9 | libSQL's `ALTER COLUMN … TO` (`apply/alter_column.rs`); stamped on every entry once all members know them |
 //! | 10 | a budget of disk space (`apply/space.rs`); the steps of a shrink (`shrink`); `ALTER COLUMN … TO` rebuilds every full-text index whose texts change, or fails if that would add to the index (`apply/alter_column/full_text.rs`); an entry that changes the planner's statistics raises the schema version (`apply/session/statistics.rs`); stamped on every entry once all members know them |
-//! | 11 | an entry can record the time zone of `'localtime'` and `'utc'`, which was always UTC (`local_time.rs`); stamped on every entry once all members know them |
+//! | 11 | an entry can record the time zone of `'localtime'` and `'utc'`, which was always UTC (`local_time.rs`); `PRAGMA foreign_keys = ON EXCEPT DROP` (`apply/execute/drops.rs`); stamped on every entry once all members know them |
 
 /// The oldest rules.
 pub const OLDEST_RULES: u32 = 1;

@@ -103,7 +103,10 @@ pub(crate) async fn run(
 fn effects(runner: &Runner<'_>, steps: &[BatchStep]) -> (bool, bool) {
     let texts = steps.iter().filter_map(|step| runner.text(&step.stmt.sql).ok());
     texts.map(SessionSql::intent).fold((false, false), |(may_change, may_begin), intent| {
-        let sets = matches!(intent, Intent::Setting(..) | Intent::ForeignKeys(Some(_)));
+        let sets = matches!(
+            intent,
+            Intent::Setting(..) | Intent::ForeignKeys(Some(_)) | Intent::ForeignKeysExceptDrop
+        );
         (may_change || !intent.is_query(), may_begin || sets || intent.may_begin())
     })
 }

@@ -138,8 +138,14 @@ fn play(
         )?;
         return stream.get_mut().flush();
     }
-    log.lock().unwrap().push(seen.clone());
-    for step in script(&seen) {
+    // The tools read the schema for its foreign keys before a write. A mock has none.
+    let steps = if seen.body.starts_with(b"[\"/*rq*/PRAGMA schema_version") {
+        http_response("200 OK", r#"{"results":[]}"#)
+    } else {
+        log.lock().unwrap().push(seen.clone());
+        script(&seen)
+    };
+    for step in steps {
         match step {
             Step::Send(bytes) => stream.get_mut().write_all(&bytes)?,
             Step::Drip(bytes, pause) => loop {

@@ -1,6 +1,6 @@
 //! Follows a change through the triggers and foreign keys of a schema.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::{
     ROWID_NAMES,
@@ -92,27 +92,11 @@ impl<'a> Schema<'a> {
         Ok(found)
     }
 
-    /// Adds the other names of the row ID, and the generated columns that change with `assigned`.
+    /// See [`changed_columns`].
     pub(super) fn changed_columns(&self, table: &str, assigned: &Names) -> Names {
-        let mut changed = assigned.clone();
-        let Some((definition, _)) = self.tables.get(table) else { return changed };
-        let columns = lowercase(definition.columns.iter().map(|column| &column.name));
-        let mut rowid_names = &Names::from(ROWID_NAMES.map(str::to_owned)) - &columns;
-        rowid_names.extend(lowercase(&definition.rowid_alias));
-        if !changed.is_disjoint(&rowid_names) {
-            changed.extend(rowid_names);
-        }
-        loop {
-            let count = changed.len();
-            for column in &definition.columns {
-                if column.generated_as.as_ref().is_some_and(|sql| !names(sql).is_disjoint(&changed))
-                {
-                    changed.insert(column.name.to_ascii_lowercase());
-                }
-            }
-            if changed.len() == count {
-                return changed;
-            }
+        match self.tables.get(table) {
+            Some((definition, _)) => changed_columns(definition, assigned),
+            None => assigned.clone(),
         }
     }
 
@@ -192,48 +176,26 @@ impl<'a> Schema<'a> {
     }
 }
 
-/// The child and the parent of each foreign key that a statement or its triggers can violate if the
-/// key is not enforced: they delete from the parent, or set a column of the key on either side.
-pub fn affected_foreign_keys(
-    statement: &BatchStatement,
-    objects: &[SchemaObject],
-) -> BTreeSet<(String, String)> {
-    let schema = Schema::new(objects, false);
-    let direct = Effect::of(statement);
-    // `check` has refused the statement if a trigger is not understood.
-    let mut effects =
-        Vec::from_iter(schema.consequences(direct.clone()).unwrap_or_default().into_keys());
-    effects.push(direct);
-
-    let sets = |table: &str, columns: &[String]| {
-        effects.iter().any(|effect| match &effect.operation {
-            Operation::Update(assigned) if effect.table == table => {
-                !schema.changed_columns(table, assigned).is_disjoint(&lowercase(columns))
-            }
-            _ => false,
-        })
-    };
-    let deletes = |table: &str| {
-        effects.iter().any(|effect| effect.table == table && effect.operation == Operation::Delete)
-    };
-
-    let mut keys = BTreeSet::new();
-    for (child_name, (child, _)) in &schema.tables {
-        for constraint in &child.constraints {
-            let ConstraintKind::ForeignKey(reference) = &constraint.kind else { continue };
-            let parent_name = reference.table.to_ascii_lowercase();
-            let Some((parent, _)) = schema.tables.get(&parent_name) else { continue };
-            let key =
-                if reference.columns.is_empty() { &parent.primary_key } else { &reference.columns };
-            if deletes(&parent_name)
-                || sets(&parent_name, key)
-                || sets(child_name, &constraint.columns)
-            {
-                keys.insert((child.name.clone(), parent.name.clone()));
+/// Adds the other names of the row ID, and the generated columns that change with `assigned`.
+pub(crate) fn changed_columns(definition: &TableDefinition, assigned: &Names) -> Names {
+    let mut changed = assigned.clone();
+    let columns = lowercase(definition.columns.iter().map(|column| &column.name));
+    let mut rowid_names = &Names::from(ROWID_NAMES.map(str::to_owned)) - &columns;
+    rowid_names.extend(lowercase(&definition.rowid_alias));
+    if !changed.is_disjoint(&rowid_names) {
+        changed.extend(rowid_names);
+    }
+    loop {
+        let count = changed.len();
+        for column in &definition.columns {
+            if column.generated_as.as_ref().is_some_and(|sql| !names(sql).is_disjoint(&changed)) {
+                changed.insert(column.name.to_ascii_lowercase());
             }
         }
+        if changed.len() == count {
+            return changed;
+        }
     }
-    keys
 }
 
 fn insert_effects(mut cursor: Cursor<'_>) -> Option<Vec<Effect>> {
@@ -252,6 +214,6 @@ fn insert_effects(mut cursor: Cursor<'_>) -> Option<Vec<Effect>> {
     Some(effects)
 }
 
-pub(super) fn lowercase<'a>(names: impl IntoIterator<Item = &'a String>) -> Names {
+pub(crate) fn lowercase<'a>(names: impl IntoIterator<Item = &'a String>) -> Names {
     names.into_iter().map(|name| name.to_ascii_lowercase()).collect()
 }

@@ -6,12 +6,11 @@
 //! the schema. Both work on tokens, and where a name is ambiguous, they refuse.
 
 mod check;
-mod effects;
-mod references;
-mod statement;
+pub(crate) mod effects;
+pub(crate) mod references;
+pub(crate) mod statement;
 
 pub use check::{Equivalence, check};
-pub use effects::affected_foreign_keys;
 pub use statement::BatchStatement;
 
 /// The names by which SQL can refer to the row ID, unless a column has that name.

@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// Names in lowercase.
-pub(super) type Names = BTreeSet<String>;
+pub(crate) type Names = BTreeSet<String>;
 
 /// The reserved words after which a comma no longer separates tables.
 const AFTER_TABLES: [&str; 7] = ["SELECT", "VALUES", "WHERE", "GROUP", "HAVING", "ORDER", "LIMIT"];
@@ -19,7 +19,7 @@ const AGGREGATES: &str = "avg count group_concat json_group_array json_group_obj
     string_agg sum total";
 
 /// Every token that could be a name. SQLite also accepts a string as one.
-pub(super) fn names(sql: &str) -> Names {
+pub(crate) fn names(sql: &str) -> Names {
     significant_tokens(sql).iter().filter_map(lowercase_name).collect()
 }
 
@@ -131,7 +131,7 @@ pub(super) fn summarizing_clause(query: &str) -> Option<String> {
 }
 
 /// Whether the definition of a table has `ON CONFLICT` with this action.
-pub(super) fn has_conflict_action(definition: &str, action: &str) -> bool {
+pub(crate) fn has_conflict_action(definition: &str, action: &str) -> bool {
     let tokens = significant_tokens(definition);
     tokens.windows(2).any(|pair| pair[0].is_word("CONFLICT") && pair[1].is_word(action))
 }

@@ -164,7 +164,7 @@ pub(super) fn second_read(table: &str) -> String {
 }
 
 /// Reads up to the first of the phrases that is outside parentheses.
-pub(super) fn clause<'a>(cursor: &mut Cursor<'a>, ends: &[&'static str]) -> Cursor<'a> {
+pub(crate) fn clause<'a>(cursor: &mut Cursor<'a>, ends: &[&'static str]) -> Cursor<'a> {
     let start = *cursor;
     while !cursor.is_empty() && !cursor.is_at_any(ends) {
         if !cursor.accept("DISTINCT FROM") {

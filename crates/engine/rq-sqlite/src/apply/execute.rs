@@ -9,6 +9,8 @@
 //! is lower than the exact limit) aborts the attempt with a [`Stop`] and never becomes a result.
 
 mod alter_column;
+mod control;
+mod drops;
 mod failure;
 pub(crate) mod interactive;
 mod migration;
@@ -20,7 +22,10 @@ use std::time::{Duration, Instant};
 use rq_sql::{ErrorKind, Origin, Outcome, SqlError, Statement};
 use rusqlite::ffi;
 
-use self::failure::{StatementFailure, not_authorized};
+use self::{
+    drops::DropException,
+    failure::{StatementFailure, not_authorized},
+};
 use crate::{
     apply::facts::{Control, Pragma, Schema, StatementFacts},
     apply::plan::{Plan, Stop},
@@ -29,7 +34,7 @@ use crate::{
     apply::space::SpaceCounter,
     apply::statements::{ClientStatement, CompileError, is_blank},
     apply::step_mode::{StepMode, collect},
-    apply::transaction::{self, ClientTransaction, ControlOutcome},
+    apply::transaction::{self, ClientTransaction},
     apply::{budget, column_names, compiling_1},
     entry::{EntryRequest, Mode, RESULTS_TOO_LARGE, RequestOutcome, Settings, TimedOutcome},
     error::SqliteError,
@@ -39,7 +44,7 @@ use crate::{
     rules::PLAIN_SQL,
     statement::bind::Arguments,
     statement::complexity::{copied_bytes, values_memory_limit},
-    statement::pragma::{self, Setting},
+    statement::pragma,
     statement::text::SqlText,
     vfs::disk_full::{self, Allowance},
 };
@@ -62,6 +67,7 @@ pub(crate) struct Execution<'a> {
     /// The remaining compilation budget.
     compile_steps_left: u64,
     transaction: ClientTransaction,
+    drops: DropException,
     /// The offset of the last statement within its statement string.
     statement_offset: usize,
     /// The memory limit for the values of the current statement.
@@ -110,6 +116,7 @@ impl<'a> Execution<'a> {
             steps_left: settings.budget.steps,
             compile_steps_left: settings.budget.steps,
             transaction: ClientTransaction::new(request.transaction),
+            drops: DropException::default(),
             statement_offset: 0,
             values_memory: settings.budget.memory,
             has_partial_changes: false,
@@ -231,6 +238,12 @@ impl<'a> Execution<'a> {
                 Mode::Session(_) => results.push(self.timed_outcome(Err(error), Duration::ZERO)),
                 Mode::Execute | Mode::Unified => replace_last(&mut results, error),
             }
+        } else if let Some(error) = self.orphan_error()? {
+            self.session.undo_unit()?;
+            replace_last(&mut results, error);
+            if let Some(last) = results.last_mut() {
+                last.failed_at = self.drops.first_offset.unwrap_or_default();
+            }
         } else {
             self.session.keep_unit()?;
         }
@@ -295,6 +308,15 @@ impl<'a> Execution<'a> {
             {
                 return Ok(Err(error));
             }
+            if let Some(length) = self.begin_drop_exception(rest)? {
+                text.advance(length);
+                begins_with_read.get_or_insert(false);
+                if is_blank(text.rest()) {
+                    return Ok(self.done_result());
+                }
+                continue;
+            }
+            self.apply_drop_exception(rest)?;
             let mut compiled = match self.compile(&mut text) {
                 Ok(compiled) => compiled,
                 Err(refused) => {
@@ -393,10 +415,7 @@ impl<'a> Execution<'a> {
         }
         if !prepared.is_explain() {
             if let Some(control) = &statement.facts.control {
-                return Ok(match self.transaction.control(control, self.session)? {
-                    ControlOutcome::Done => self.done_result(),
-                    ControlOutcome::Failed(error) => Err(error),
-                });
+                return self.run_control(control);
             }
             if let Some(setting) = statement.facts.setting {
                 self.set(setting)?;
@@ -638,25 +657,6 @@ impl<'a> Execution<'a> {
             },
         };
         self.classify_failure(failure, ordinal)
-    }
-
-    fn set(&mut self, setting: Setting) -> Result<(), Stop> {
-        match setting {
-            // As in SQLite, it has no effect in a transaction.
-            Setting::ForeignKeys(_)
-                if self.transaction.is_open() && self.session.rules() >= PLAIN_SQL => {}
-            Setting::ForeignKeys(on) => self.session.set_foreign_keys(on)?,
-            Setting::CaseSensitiveLike(on) => {
-                self.session.record_settings_change();
-                crate::functions::set_case_sensitive_like(self.session.connection(), on)?;
-            }
-            Setting::DeferForeignKeys(on) => self.session.set_defer_foreign_keys(on)?,
-            Setting::WritableSchema(writable) => {
-                self.writes_schema = true;
-                self.session.set_writable_schema(writable)?;
-            }
-        }
-        Ok(())
     }
 
     /// Ends the client's transaction, because one of its statements was refused.

@@ -1,4 +1,4 @@
-//! Checks whether deferred foreign keys are currently violated; only SQLite's C interface provides this.
+//! Checks whether foreign keys are currently violated. For deferred ones, only SQLite's C interface provides this.
 
 #![expect(unsafe_code, reason = "reads counters of SQLite that rusqlite does not wrap")]
 
@@ -6,8 +6,22 @@ use std::ffi::c_int;
 
 use rusqlite::{Connection, ffi};
 
+use crate::{connection::name_at, error::SqliteError};
+
 unsafe extern "C" {
     fn rq_has_negative_violations(database: *mut ffi::sqlite3) -> c_int;
+}
+
+/// Runs a query of an [`OrphanCheck`](rq_sql::foreign_keys::OrphanCheck).
+pub(crate) fn query_texts(
+    connection: &Connection,
+    sql: &str,
+) -> Result<Vec<Vec<String>>, SqliteError> {
+    let mut query = connection.prepare(sql)?;
+    let count = query.column_count();
+    let rows =
+        query.query_map([], |row| (0..count).map(|column| name_at(row, column)).collect())?;
+    Ok(rows.collect::<Result<_, _>>()?)
 }
 
 /// Whether the transaction has fixed more violations than it caused, which is possible with rows that predate

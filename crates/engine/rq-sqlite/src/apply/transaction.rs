@@ -48,6 +48,16 @@ impl ClientTransaction {
         !self.frames.is_empty()
     }
 
+    /// Whether this statement would commit the client's transaction.
+    pub(crate) fn is_committed_by(&self, control: &Control) -> bool {
+        !self.is_within_unit
+            && match control {
+                Control::Commit => self.is_open(),
+                Control::Release(name) => self.find(name) == Some(0),
+                _ => false,
+            }
+    }
+
     /// Rolls back the client's transaction because one of its statements was refused. Later statements are skipped
     /// until the client ends the transaction too: for example, a table must not be dropped if copying it was refused.
     ///

@@ -3,22 +3,36 @@
 //! Many exports list children before their parents. `defer_foreign_keys` does not help them, because the parent table may
 //! not exist yet. So an `INSERT` into a table that the script has created runs without enforcement, and the table is checked
 //! later. Statements that could cause a foreign key action, such as a cascade, always run with enforcement.
+//!
+//! The same holds if one of rq's tools has turned enforcement on. Its exception for `DROP TABLE` is checked at the end.
 
 use std::collections::BTreeMap;
 
 use rq_sql::{
     classify::{Kind, begins_with, kind},
     export::{created_table, has_keyword, inserted_table, triggering_table},
+    foreign_keys::{ENFORCE, OrphanCheck, TableRemoval, drop_exception_length},
 };
 use rusqlite::{Connection, OptionalExtension as _, config::DbConfig};
 
-use crate::{apply::foreign_keys::has_deferred_violations, error::SqliteError};
+use crate::{
+    apply::foreign_keys::{has_deferred_violations, query_texts},
+    error::SqliteError,
+};
+
+/// Unlike the PRAGMA, this option takes effect within a transaction.
+const ENFORCEMENT: DbConfig = DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY;
 
 /// The tables whose foreign keys a script has yet to check.
 pub(super) struct PostponedKeys {
     /// Whether foreign keys are enforced by default, and the script has not made its own choice.
     is_active: bool,
     tables: BTreeMap<String, ChildTable>,
+    /// Whether `DROP TABLE` runs without enforcement.
+    has_drop_exception: bool,
+    orphans: OrphanCheck,
+    /// The line and the text of the first statement that has used the exception.
+    first_drop: Option<(usize, String)>,
 }
 
 /// A table with foreign keys that the script has created.
@@ -31,14 +45,22 @@ pub(super) struct ChildTable {
 
 impl PostponedKeys {
     pub(super) fn new(enforces_foreign_keys: bool) -> Self {
-        Self { is_active: enforces_foreign_keys, tables: BTreeMap::new() }
+        Self {
+            is_active: enforces_foreign_keys,
+            tables: BTreeMap::new(),
+            has_drop_exception: false,
+            orphans: OrphanCheck::default(),
+            first_drop: None,
+        }
     }
 
     /// Whether the tables must be checked before a statement, which renames one or changes the enforcement.
     pub(super) fn are_due_before(&self, connection: &Connection, statement: &str) -> bool {
         !self.tables.is_empty()
             && (sets_enforcement(connection, statement)
-                || begins_with(statement, &["alter"]) && has_keyword(statement, "RENAME"))
+                || !self.has_drop_exception
+                    && begins_with(statement, &["alter"])
+                    && has_keyword(statement, "RENAME"))
     }
 
     /// Runs a statement that starts on `line`.
@@ -47,11 +69,33 @@ impl PostponedKeys {
         connection: &Connection,
         statement: &str,
         line: usize,
-    ) -> rusqlite::Result<()> {
+    ) -> Result<(), SqliteError> {
+        let is_exception = drop_exception_length(statement).is_some();
+        if is_exception || statement.starts_with(ENFORCE) {
+            if connection.is_autocommit() && !connection.db_config(ENFORCEMENT)? {
+                self.is_active = connection.set_db_config(ENFORCEMENT, true)?;
+                self.has_drop_exception = is_exception;
+            }
+            return Ok(());
+        }
         self.is_active = self.is_active && !sets_enforcement(connection, statement);
         if !self.is_active {
-            return connection.execute_batch(statement);
+            return Ok(connection.execute_batch(statement)?);
         }
+
+        if self.has_drop_exception
+            && let Some(removal) = TableRemoval::parse(statement)
+        {
+            self.orphans.before(&removal, &mut |sql| query_texts(connection, sql))?;
+            self.first_drop.get_or_insert_with(|| (line, statement.to_owned()));
+            if let TableRemoval::Rename { old, new } = removal
+                && let Some(table) = self.tables.remove(&old)
+            {
+                self.tables.insert(new, table);
+            }
+            return execute_unenforced(connection, statement);
+        }
+
         self.record_definition(connection, statement, line)?;
         let table = inserted_table(statement).and_then(|name| self.tables.get(&name));
         // Only an enforced statement can resolve a violation that SQLite has counted.
@@ -59,13 +103,16 @@ impl PostponedKeys {
             || has_keyword(statement, "UPDATE")
             || has_deferred_violations(connection)
         {
-            return connection.execute_batch(statement);
+            return Ok(connection.execute_batch(statement)?);
         }
-        // Unlike the PRAGMA, this option takes effect within a transaction.
-        connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, false)?;
-        let result = connection.execute_batch(statement);
-        connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, true)?;
-        result
+        execute_unenforced(connection, statement)
+    }
+
+    /// Returns the line and the text of the first drop, and the error, if drops have left a new orphan.
+    pub(super) fn find_new_orphan(&self, connection: &Connection) -> Option<(usize, &str, String)> {
+        let (line, statement) = self.first_drop.as_ref()?;
+        let found = self.orphans.find_violation(&mut |sql| query_texts(connection, sql));
+        Some((*line, statement, found.unwrap_or_else(|error| Some(error.message))?))
     }
 
     /// Checks the tables, whose later rows are then enforced at once. Returns the first table that fails, with the reason.
@@ -103,6 +150,13 @@ impl PostponedKeys {
         }
         Ok(())
     }
+}
+
+fn execute_unenforced(connection: &Connection, statement: &str) -> Result<(), SqliteError> {
+    connection.set_db_config(ENFORCEMENT, false)?;
+    let result = connection.execute_batch(statement);
+    connection.set_db_config(ENFORCEMENT, true)?;
+    Ok(result?)
 }
 
 /// Whether a statement turns foreign keys on or off. SQLite ignores that within a transaction.

@@ -262,6 +262,9 @@ fn finish(
             SqliteError::from(error).into_open_error(database, "writing the header")
         })?;
     }
+    if let Some((line, statement, message)) = position.keys.find_new_orphan(connection) {
+        return Err(ScriptError::in_statement(line, statement, message));
+    }
     check_foreign_keys(connection, &mut position.keys)
 }
 
@@ -389,7 +392,7 @@ fn execute(
 
     match AlterColumn::parse(sql) {
         Some(statement) => alter_column::run(connection, &statement),
-        None => Ok(keys.execute(connection, sql, line)?),
+        None => keys.execute(connection, sql, line),
     }
 }
 

@@ -2,6 +2,7 @@
 
 /** The permission that each path needs, as the users file names it. */
 const PERMISSIONS = [
+  ["console/foreign-keys", "query"],
   ["db/query", "query"],
   ["db/request", "query and execute"],
   ["db/execute", "execute"],

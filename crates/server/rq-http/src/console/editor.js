@@ -4,13 +4,14 @@ import { call, Failure } from "./api.js";
 import { danger } from "./danger.js";
 import { ask } from "./dialogs.js";
 import { button, byId, hint, make, problem } from "./dom.js";
+import { review, sendAfter, withAtomicDrops } from "./foreign-keys.js";
 import { recall, remember, rememberChoice } from "./memory.js";
 import * as names from "./names.js";
 import { locate } from "./position.js";
 import { outcome, plan, title } from "./results.js";
 import { runScript } from "./script.js";
 import * as session from "./session.js";
-import { split, tokens } from "./statements.js";
+import { keywords, split, tokens } from "./statements.js";
 import * as transactionBar from "./transaction.js";
 import { parse } from "./values.js";
 
@@ -165,9 +166,19 @@ async function confirmDangers(statements) {
  * @param {session.Options} options
  */
 async function showResults(statements, options) {
+  const isOpen = session.transaction.state !== "none";
+  // A transaction must be able to end even if the node cannot review anything.
+  const isEnd = isOpen && statements.length === 1 && /^(commit|end|rollback)\b/.test(keywords(statements[0]));
+  const earlier = isOpen ? ["BEGIN", ...session.transaction.definitions] : [];
+  const keys = isEnd ? {} : await review([...earlier, ...statements], options.signal);
+  const checksDrops = keys.drops && keys.pragma?.endsWith("DROP") && !isOpen && !transaction.checked;
   const sendBatch = (/** @type {string[]} */ batch, /** @type {boolean} */ isTransaction) =>
-    send(batch, isTransaction, options);
-  const report = await runScript(statements, transaction.checked, sendBatch, options);
+    sendAfter(keys.pragma, withValues(batch, options), (all) => send(all, isTransaction, options));
+
+  // A cluster that does not know the PRAGMA for drops must say so before the first statement runs.
+  if (keys.pragma?.endsWith("DROP") && !isOpen) await sendBatch(["SAVEPOINT rq_console"], true);
+  const script = checksDrops ? withAtomicDrops(statements) : statements;
+  const report = await runScript(script, transaction.checked, sendBatch, { ...options, pragma: keys.session });
   results.replaceChildren(...report.results.map(({ statement, result }) => outcome(statement, result)));
   if (report.note !== undefined) results.prepend(hint(report.note));
   if (report.failure !== undefined) results.prepend(problem(report.failure));
@@ -182,7 +193,7 @@ async function showResults(statements, options) {
 async function showPlans(statements, options) {
   const explained = statements.map((statement) => `EXPLAIN QUERY PLAN ${statement}`);
   const isOpen = session.transaction.state !== "none";
-  const found = isOpen ? [] : await send(explained, false, options);
+  const found = isOpen ? [] : await send(withValues(explained, options), false, options);
   for (const statement of isOpen ? explained : []) found.push(await session.run(statement, options));
   results.replaceChildren(...found.map((result, at) => plan(statements[at], result)));
   return found.map((result, at) => ({ statement: statements[at], result }));
@@ -225,16 +236,26 @@ function pointer(script, start, end) {
 }
 
 /**
- * Sends statements in one request.
+ * Adds the parameters, which are for a single statement.
  * @param {string[]} statements
+ * @param {session.Options} options
+ * @returns {(string | Value[])[]}
+ */
+function withValues(statements, { values }) {
+  return values === undefined ? statements : [[statements[0], ...values]];
+}
+
+/**
+ * Sends statements in one request.
+ * @param {(string | Value[])[]} statements
  * @param {boolean} isTransaction
  * @param {session.Options} options
  * @returns {Promise<Result[]>}
  */
-async function send(statements, isTransaction, { values, level, signal }) {
+async function send(statements, isTransaction, { level, signal }) {
   const options = {
     method: "POST",
-    body: JSON.stringify(values === undefined ? statements : [[statements[0], ...values]]),
+    body: JSON.stringify(statements),
     headers: { "Content-Type": "application/json" },
     signal,
   };

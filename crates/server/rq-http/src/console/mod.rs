@@ -31,6 +31,7 @@ const FILES: &[(&str, &str, &str)] = &[
     script!("editor.js"),
     script!("export.js"),
     script!("filters.js"),
+    script!("foreign-keys.js"),
     script!("format.js"),
     script!("grid.js"),
     script!("hrana.js"),

@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { byId } from "./dom.js";
+import { review, sendAfter } from "./foreign-keys.js";
 import { parse } from "./values.js";
 
 /** @import { Result, Value } from "./values.js" */
@@ -46,7 +47,8 @@ export async function rows(statement) {
  * @param {string} statement
  */
 export async function write(statement) {
-  const [{ rows_affected = 0, error }] = await post("db/execute", [statement]);
+  const { pragma } = await review([statement]);
+  const [{ rows_affected = 0, error }] = await sendAfter(pragma, [statement], (all) => post("db/execute", all));
   if (error !== undefined) throw new Error(error);
   return Number(rows_affected);
 }

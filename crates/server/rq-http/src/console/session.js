@@ -3,12 +3,13 @@
 // It releases the write lock after every statement, so that a user who is thinking blocks nobody.
 
 import { call, Failure } from "./api.js";
+import { withAdvice } from "./foreign-keys.js";
 import { execute, resultOf } from "./hrana.js";
 import { keywords } from "./statements.js";
 import { parse } from "./values.js";
 
 /** @import { Result, Value } from "./values.js" */
-/** @typedef {{values?: Value[], level: string, signal?: AbortSignal}} Options */
+/** @typedef {{values?: Value[], level: string, signal?: AbortSignal, pragma?: string | null}} Options */
 
 /**
  * The state of the session's transaction. The node has given up an `aborted` one, and a `lost` one can no longer be
@@ -19,10 +20,15 @@ export const transaction = {
   began: new Date(),
   /** The number of successful statements after the one that began it. */
   statements: 0,
+  /** @type {string[]} Those of its statements that the review of later ones depends on. */
+  definitions: [],
 };
 
 /** @type {string | null} Identifies the session in the next request. */
 let baton = null;
+
+/** @type {string | null | undefined} The PRAGMA for foreign keys with which the session began. */
+let firstPragma;
 
 /**
  * Sends requests in the session.
@@ -56,7 +62,7 @@ async function pipeline(requests, level, options) {
  * @returns {Promise<Result>}
  * @throws if the request fails, which loses the session
  */
-export async function run(sql, { values, level, signal }) {
+export async function run(sql, { values, level, signal, pragma }) {
   const words = keywords(sql);
   if (transaction.state === "lost") {
     if (!/^rollback( transaction)?$/.test(words))
@@ -65,13 +71,19 @@ export async function run(sql, { values, level, signal }) {
     return {};
   }
   const requests = [execute(sql, values), { type: "get_autocommit" }];
+  if (baton === null) {
+    firstPragma = pragma;
+    if (pragma) requests.unshift(execute(pragma));
+  }
   try {
-    const [executed, autocommit] = await pipeline(requests, level, { signal });
-    const result = resultOf(executed);
+    const [executed, autocommit] = (await pipeline(requests, level, { signal })).slice(-2);
+    const result = withAdvice(firstPragma, resultOf(executed));
     if (autocommit.response.is_autocommit) transaction.state = "none";
     else if (transaction.state === "none")
-      Object.assign(transaction, { state: "open", began: new Date(), statements: 0 });
+      Object.assign(transaction, { state: "open", began: new Date(), statements: 0, definitions: [] });
     else if (result.error === undefined) transaction.statements += 1;
+    if (result.error === undefined && /^(create|alter|drop|savepoint|release|rollback)\b/.test(words))
+      transaction.definitions.push(sql);
     if (result.error !== undefined && transaction.state === "open") {
       // Most errors leave a transaction usable. In an aborted one, every statement fails.
       const [probe] = await pipeline([execute("SELECT 1")], level, { signal });

@@ -4,6 +4,7 @@ pub(crate) mod archived;
 pub(crate) mod backup;
 pub(crate) mod changes;
 pub(crate) mod enqueue;
+pub(crate) mod foreign_keys;
 pub(crate) mod forget;
 pub(crate) mod history;
 pub(crate) mod hold;

@@ -7,6 +7,7 @@ use rq_node::{LonePragma, Node, RequestKind};
 use rq_sql::{
     Statement,
     classify::{self, Kind, NO_SECURE_DELETE, begins_with, creates_temporary, pragma_assignment},
+    foreign_keys::drop_exception_length,
     parameters::{ambiguous_name, without_value},
     split,
     token::{Token, TokenKind, tokens},
@@ -92,6 +93,8 @@ impl ForgottenState {
                         LonePragma::Runs => return None,
                     };
                     state.settings.insert(name.to_ascii_lowercase(), is_lost);
+                } else if drop_exception_length(span.text).is_some() {
+                    state.settings.insert("foreign_keys".to_owned(), !foreign_keys);
                 } else if creates_temporary(span.text) {
                     state.has_temporary_object = true;
                     temporary_names.extend(name_before_parenthesis(span.text, "table"));

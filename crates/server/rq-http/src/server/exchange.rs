@@ -183,6 +183,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Leader => true,
         Endpoint::Root
         | Endpoint::ConsoleRoot
+        | Endpoint::ConsoleReview
         | Endpoint::Console
         | Endpoint::Query
         | Endpoint::Backup

@@ -18,6 +18,8 @@ pub(crate) enum Endpoint {
     ConsoleRoot,
     /// The console.
     Console,
+    /// The console's review of a script for its foreign keys.
+    ConsoleReview,
     /// Writes.
     Execute,
     /// Reads.
@@ -182,7 +184,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 42] = {
+static ROUTES: [Route; 43] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -190,6 +192,7 @@ static ROUTES: [Route; 42] = {
     [
         row("/", Exact, E::Root, &[], M::Any, None),
         row(paths::CONSOLE, Exact, E::ConsoleRoot, &[], M::Any, None),
+        row("/console/foreign-keys", Exact, E::ConsoleReview, &[P::Query], M::Post, Some(JSON)),
         row(paths::CONSOLE, Prefix, E::Console, &[P::Ui], M::GetHead, None),
         row(paths::EXECUTE, Prefix, E::Execute, &[P::Execute], M::Post, Some(JSON)),
         row(paths::QUERY, Prefix, E::Query, &[P::Query], M::GetPost, Some(JSON)),
@@ -398,7 +401,7 @@ mod tests {
     #[test]
     fn openapi_describes_every_public_route_with_its_methods_and_permissions() {
         use Endpoint as E;
-        let for_browsers = [E::Root, E::ConsoleRoot, E::Console];
+        let for_browsers = [E::Root, E::ConsoleRoot, E::Console, E::ConsoleReview];
         let internal = [E::MountCall, E::MountPages, E::Directory, E::Pprof];
         let text = include_str!("../handlers/openapi.json");
         let document: serde_json::Value = serde_json::from_str(text).unwrap();

@@ -38,9 +38,9 @@ use tokio_rustls::rustls::ServerConfig;
 use crate::{
     console,
     handlers::{
-        archived, backup, changes, enqueue, forget, history, hold, hrana, leader, licenses, load,
-        membership, mount, nodes, openapi, queue::Queue, quorum::QuorumProbe, ready, recover,
-        remove, request, running, shrink, snapshot, sql, transactions, vote,
+        archived, backup, changes, enqueue, foreign_keys, forget, history, hold, hrana, leader,
+        licenses, load, membership, mount, nodes, openapi, queue::Queue, quorum::QuorumProbe,
+        ready, recover, remove, request, running, shrink, snapshot, sql, transactions, vote,
     },
     limits::{CONTROL_BODY_BYTES, Limits},
     observe::{debug, metrics::Metrics, scrape, status, traffic::Traffic},
@@ -380,6 +380,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::HranaMisplaced => hrana::misplaced(&call),
         Endpoint::Root => hrana::websocket_refusal(&call).unwrap_or_else(|| console::root(&call)),
         Endpoint::ConsoleRoot => console::console_root(&call),
+        Endpoint::ConsoleReview => Box::pin(foreign_keys::review(&mut call)).await,
         Endpoint::Console => console::console(&call),
         Endpoint::Backup => Box::pin(backup::backup(&call)).await,
         Endpoint::Load => Box::pin(load::load(&mut call)).await,

@@ -11,6 +11,7 @@ use rq_sql::{
         RECOVER_PREAMBLE, created_table, creates_internal_table, deletes_counters, has_keyword,
         inserts_unused_statistics, name_after, storage_setting,
     },
+    foreign_keys::without_enforcement,
     split::statements,
     token::tokens,
 };
@@ -148,8 +149,9 @@ fn is_off(pragma: &str) -> bool {
     })
 }
 
-/// Whether a script creates tables with foreign keys, and leaves their enforcement to the node.
+/// Whether a script creates tables with foreign keys, and leaves their enforcement to the node or to a tool.
 pub(super) fn creates_child_tables(text: &str) -> bool {
+    let text = without_enforcement(text);
     has_keyword(text, "REFERENCES") && !has_keyword(text, "foreign_keys")
 }
 

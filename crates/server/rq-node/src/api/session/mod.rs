@@ -257,6 +257,13 @@ impl Session {
                 }
                 Ok(StatementOutput::default())
             }
+            Intent::ForeignKeysExceptDrop => {
+                if self.is_autocommit() && !self.state.foreign_keys {
+                    self.state.foreign_keys = true;
+                    self.state.drops_ignore_foreign_keys = true;
+                }
+                Ok(StatementOutput::default())
+            }
             Intent::Setting(name, value) => {
                 let result =
                     self.run_statement(statement, Access::Other, caller, &mut None).await?;

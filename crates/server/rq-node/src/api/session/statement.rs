@@ -54,6 +54,8 @@ pub enum Intent {
     Unsupported(ErrorKind, &'static str),
     /// `PRAGMA foreign_keys`, with its value if it has one.
     ForeignKeys(Option<String>),
+    /// `PRAGMA foreign_keys = ON EXCEPT DROP`.
+    ForeignKeysExceptDrop,
     /// `PRAGMA query_only` without a value.
     QueryOnly,
     /// A PRAGMA that changes a setting of the connection: its name in lower case, and its value.
@@ -157,6 +159,9 @@ impl Intent {
         }
         if let Some(Refusal::OtherFile(reason) | Refusal::Pragma(reason)) = refusal(sql) {
             return Self::Unsupported(ErrorKind::NotAuthorized, reason);
+        }
+        if rq_sql::foreign_keys::drop_exception_length(sql).is_some() {
+            return Self::ForeignKeysExceptDrop;
         }
         match kind(sql) {
             Kind::Begin => begin(sql),
