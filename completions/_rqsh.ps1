@@ -46,6 +46,7 @@ Register-ArgumentCompleter -Native -CommandName 'rqsh' -ScriptBlock {
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Output mode [default: box on a terminal, otherwise csv]')
             [CompletionResult]::new('--null', '--null', [CompletionResultType]::ParameterName, 'Text to print for NULL')
             [CompletionResult]::new('--separator', '--separator', [CompletionResultType]::ParameterName, 'Field separator for the modes list, csv, tsv and quote')
+            [CompletionResult]::new('--fk', '--fk', [CompletionResultType]::ParameterName, 'Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]')
             [CompletionResult]::new('--confirm', '--confirm', [CompletionResultType]::ParameterName, 'Confirm a destructive operation with the name that it asks for')
             [CompletionResult]::new('--insecure', '--insecure', [CompletionResultType]::ParameterName, 'Do not verify the server''s certificate; allows man-in-the-middle attacks')
             [CompletionResult]::new('-1', '-1', [CompletionResultType]::ParameterName, 'Run everything in one transaction')

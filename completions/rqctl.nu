@@ -2566,6 +2566,10 @@ module completions {
   export extern "rqctl transaction help help" [
   ]
 
+  def "nu-complete rqctl batch fk" [] {
+    [ "y" "yes" "t" "true" "on" "1" "n" "no" "f" "false" "off" "0" ]
+  }
+
   def "nu-complete rqctl batch tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -2589,7 +2593,7 @@ module completions {
     --resume: string          # Continue a job from the position that its last run printed
     --repeatable              # Declare that updating a row twice does no harm, so that a batch with an unknown outcome is repeated
     --as-it-runs              # Accept that each batch evaluates the condition on the data of its moment, which earlier batches may have changed
-    --fk                      # Enforce foreign keys and run their actions, even if the nodes run without -fk
+    --fk: string@"nu-complete rqctl batch fk" # Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
     --batch-time: string      # How long the node should run each batch, and so delay other writes [default: 50ms]
     --max-rows: string        # Maximum number of rows in a batch [default: 20000]
     --pause: string           # Time between two batches [default: half the time of the last batch]
@@ -2962,6 +2966,14 @@ module completions {
     after?: path              # The new side [default: the cluster; with --to-at, the location of A]
   ]
 
+  def "nu-complete rqctl rehearse strict" [] {
+    [ "y" "yes" "t" "true" "on" "1" "n" "no" "f" "false" "off" "0" ]
+  }
+
+  def "nu-complete rqctl rehearse fk" [] {
+    [ "y" "yes" "t" "true" "on" "1" "n" "no" "f" "false" "off" "0" ]
+  }
+
   def "nu-complete rqctl rehearse tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -2982,11 +2994,11 @@ module completions {
   export extern "rqctl rehearse" [
     --from: path              # Copy this backup or archive instead of the cluster's current database
     --at: string              # Copy the state at this time, from --from or else from the cluster's archive
-    --strict                  # Fail on any loss or breakage, and not only on lost rows
+    --strict: string@"nu-complete rqctl rehearse strict" # Fail on any loss or breakage; with --strict=false, only on lost rows
     --expect-change           # Fail if the migration changes nothing, as when a tool gives up at a question
     --rows                    # Show each row that differs
     --allow-loss: string      # Accept the findings on this table, TABLE.COLUMN, index, trigger, view or constraint, or one kind of them, like users.fax:not-null; may be repeated
-    --fk                      # Enforce foreign keys, as rqd -fk does [default: as in the cluster]
+    --fk: string@"nu-complete rqctl rehearse fk" # Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
     --extensions-path: path   # SQLite extensions for the copy, as for rqd -extensions-path
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]
     --offline                 # Let the command connect to no TCP port but the copy's, and refuse a command that cannot be confined
@@ -4770,6 +4782,10 @@ module completions {
     file: path                # SQLite file or SQL dump (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest backup, or an archive to use its newest restore point
   ]
 
+  def "nu-complete rqctl load fk" [] {
+    [ "y" "yes" "t" "true" "on" "1" "n" "no" "f" "false" "off" "0" ]
+  }
+
   def "nu-complete rqctl load format" [] {
     [ "csv" "tsv" "ndjson" ]
   }
@@ -4801,6 +4817,7 @@ module completions {
   # Replace the database with a SQLite file, run a SQL script, or import rows into a table
   export extern "rqctl load" [
     --table: string           # Insert the file's rows into this table
+    --fk: string@"nu-complete rqctl load fk" # Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
     --format: string@"nu-complete rqctl load format" # File format [default: detected from the name and content]
     --separator: string       # Field delimiter: one character, or tab [default: auto-detect]
     --delimiter: string       # Field delimiter: one character, or tab [default: auto-detect]
@@ -6234,6 +6251,10 @@ module completions {
     [ "none" "weak" "linearizable" "strong" "auto" ]
   }
 
+  def "nu-complete rqctl profile set fk" [] {
+    [ "y" "yes" "t" "true" "on" "1" "n" "no" "f" "false" "off" "0" ]
+  }
+
   def "nu-complete rqctl profile set tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -6254,6 +6275,7 @@ module completions {
   export extern "rqctl profile set" [
     --level: string@"nu-complete rqctl profile set level" # Initial read consistency level in rqsh
     --production              # Mark it as production: rqsh shows that in its prompt, and asks for the profile name before destructive statements
+    --fk: string@"nu-complete rqctl profile set fk" # Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
     --store: string           # Object store, like `s3://BUCKET/PREFIX?endpoint=URL`. Its parameters apply to all URLs in that bucket, and the archive commands use it when the cluster reports no archive
     --encrypt-to: string      # Encrypt backups into a directory, or named *.age, to this age public key, or to the keys in this file; may be repeated
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL

@@ -23,7 +23,7 @@ _rqsh() {
 
     case "${cmd}" in
         rqsh)
-            opts="-u -c -f -1 -p -o -q -y -h -V --host --user --password-file --password-command --tls --ca --cert --key --server-name --insecure --profile --connect-timeout --timeout --command --file --transaction --keep-going --param --level --freshness --read-only --output --no-header --null --separator --exact --echo --quiet --batch --no-init --yes --confirm --help --version"
+            opts="-u -c -f -1 -p -o -q -y -h -V --host --user --password-file --password-command --tls --ca --cert --key --server-name --insecure --profile --connect-timeout --timeout --command --file --transaction --keep-going --param --level --freshness --read-only --output --no-header --null --separator --exact --echo --quiet --batch --no-init --fk --yes --confirm --help --version"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -193,6 +193,10 @@ _rqsh() {
                     ;;
                 --separator)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --fk)
+                    COMPREPLY=($(compgen -W "true false" -- "${cur}"))
                     return 0
                     ;;
                 --confirm)

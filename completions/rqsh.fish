@@ -37,6 +37,8 @@ html\t'Rows of an HTML table'
 off\t'No output'"
 complete -c rqsh -l null -d 'Text to print for NULL' -r
 complete -c rqsh -l separator -d 'Field separator for the modes list, csv, tsv and quote' -r
+complete -c rqsh -l fk -d 'Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]' -r -f -a "true\t''
+false\t''"
 complete -c rqsh -l confirm -d 'Confirm a destructive operation with the name that it asks for' -r
 complete -c rqsh -l insecure -d 'Do not verify the server\'s certificate; allows man-in-the-middle attacks'
 complete -c rqsh -s 1 -l transaction -d 'Run everything in one transaction'

@@ -12,6 +12,10 @@ module completions {
     [ "box" "table" "column" "markdown" "line" "list" "json" "ndjson" "csv" "tsv" "insert" "quote" "html" "off" ]
   }
 
+  def "nu-complete rqsh fk" [] {
+    [ "y" "yes" "t" "true" "on" "1" "n" "no" "f" "false" "off" "0" ]
+  }
+
   # The SQL shell of rq
   export extern rqsh [
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
@@ -44,6 +48,7 @@ module completions {
     --quiet(-q)               # Print only data, errors and explicitly requested messages
     --batch                   # Read standard input as a script, even on a terminal
     --no-init                 # Do not run rqshrc before the prompt
+    --fk: string@"nu-complete rqsh fk" # Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
     --yes(-y)                 # Answer yes to yes/no confirmations
     --confirm: string         # Confirm a destructive operation with the name that it asks for
     --help(-h)                # Print help (see more with '--help')

@@ -60,7 +60,7 @@ fn a_plan_a_refusal_and_a_mistake_change_nothing() {
     execute(&node, "CREATE VIRTUAL TABLE f USING fts5(a); CREATE TABLE child (id REFERENCES t)");
     for (arguments, code, text) in [
         ("'DELETE FROM t WHERE id > 5' --dry-run", 0, "deletes 25 rows of t"),
-        ("'DELETE FROM t' --dry-run --exit-code -o json", 13, "only with --fk"),
+        ("'DELETE FROM t' --dry-run --exit-code -o json", 13, "\"dry_run\""),
         ("'DELETE FROM t'", 11, "not done without --yes"),
         ("'DELETE FROM t WHERE n'", 0, "No undo: nothing was changed"),
         ("'DELETE FROM t WHERE m' -y", 3, "no such column: m"),
@@ -199,7 +199,7 @@ fn the_shell_uses_its_settings_and_undoes_a_job() {
 }
 
 #[test]
-fn a_quiet_job_warns_of_each_foreign_key_that_it_can_violate() {
+fn a_job_that_can_violate_a_foreign_key_is_refused_or_enforced() {
     let node = Node::start();
     let desk = create_table(&node, "(id INTEGER PRIMARY KEY, n, code UNIQUE)", 30);
     execute(
@@ -209,21 +209,21 @@ fn a_quiet_job_warns_of_each_foreign_key_that_it_can_violate() {
          CREATE TABLE queue AS SELECT 30 AS id;
          CREATE TRIGGER done AFTER DELETE ON queue BEGIN DELETE FROM t WHERE id = old.id; END",
     );
-    let job = |arguments: &str| desk.ok(&format!("rqctl batch --yes --quiet {arguments}"));
+    let job = |arguments: &str| format!("rqctl batch --yes --quiet {arguments}");
     for arguments in ["'UPDATE t SET n = 1'", "'UPDATE child SET note = 1'"] {
-        assert_eq!(job(arguments), "");
+        assert_eq!(desk.ok(&job(arguments)), "");
     }
-    for arguments in [
-        "'DELETE FROM t WHERE id = 29'",
-        "'DELETE FROM queue'",
-        "'UPDATE t SET code = -code WHERE id = 28'",
-        "'UPDATE child SET code = 0 WHERE id = 27'",
+    for (arguments, code) in [
+        ("'DELETE FROM t WHERE id = 29'", 11),
+        ("'DELETE FROM queue'", 11),
+        ("'UPDATE t SET code = -code WHERE id = 28'", 3),
+        ("'UPDATE child SET code = 0 WHERE id = 27'", 3),
     ] {
-        assert!(job(arguments).contains("rows of child without their parent in t"), "{arguments}");
+        desk.expect(&job(arguments), code, "--fk=false");
     }
 
     // The advice works.
-    assert_eq!(job("'DELETE FROM t WHERE id <= 10' --fk"), "");
+    assert_eq!(desk.ok(&job("'DELETE FROM t WHERE id <= 10' --fk")), "");
     assert_eq!(node.value("SELECT count(*) FROM child"), 20);
 }
 

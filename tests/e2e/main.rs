@@ -77,6 +77,9 @@ mod archive_owner;
 /// `archive.sqlite` of `-follow-archive`, read by another program.
 mod followed_file;
 
+/// How the tools enforce foreign keys.
+mod foreign_keys;
+
 /// The `sqlite3` shell with one open connection.
 mod sqlite_reader;
 

@@ -82,11 +82,17 @@ fn a_late_annotation_in_a_large_file_changes_nothing() {
 }
 
 #[test]
-fn a_plain_down_comment_gets_a_warning() {
-    let (_node, desk) = start();
-    fs::write(desk.path("m.sql"), "-- Up\nCREATE TABLE plans (id);\n-- Down\nDROP TABLE plans;\n")
-        .unwrap();
-    for command in RUNS.iter().chain(&REHEARSALS) {
-        desk.expect(command, 0, ":3: \"-- Down\" is an ordinary comment");
+fn statements_below_a_plain_down_comment_are_refused() {
+    let (node, desk) = start();
+    let script =
+        |marker: &str| format!("-- Up\nCREATE TABLE plans (id);\n{marker}\nDROP TABLE plans;\n");
+    for marker in ["-- Down", "-- Rollback"] {
+        fs::write(desk.path("m.sql"), script(marker)).unwrap();
+        for command in RUNS.iter().chain(&REHEARSALS) {
+            desk.expect(command, 8, &format!(":4: this statement follows \"{marker}\""));
+            assert_eq!(tables(&node), "users", "{command}");
+        }
     }
+    fs::write(desk.path("m.sql"), script("-- Down with the plans")).unwrap();
+    desk.ok("rqctl load m.sql");
 }

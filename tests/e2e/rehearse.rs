@@ -46,7 +46,11 @@ fn lost_rows_and_errors_fail_a_rehearsal() {
             "{script}"
         );
     }
-    desk.expect("rqctl rehearse migration.sql --allow-loss Author", 0, "author lost 1 row");
+    desk.expect(
+        "rqctl rehearse migration.sql --allow-loss Author --allow-loss book",
+        0,
+        "author lost 1 row",
+    );
     desk.expect("rqctl load migration.sql --dry-run", 0, "rqctl rehearse migration.sql");
     desk.expect("echo 'DELETE FROM author' | rqctl rehearse -", 8, "fan.idol became NULL in 1 row");
     let expensive = "CREATE TABLE many AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 500000) SELECT max(i) FROM n";
@@ -84,14 +88,17 @@ fn a_command_reaches_only_the_copy_which_is_removed_even_after_a_kill() {
 }
 
 #[test]
-fn strict_fails_on_every_finding_until_it_is_allowed() {
+fn every_finding_fails_a_rehearsal_until_it_is_allowed() {
     let (_node, desk) = library();
     desk.ok("echo 'ALTER TABLE author DROP name' >1.sql
         echo 'ALTER TABLE author ADD name; CREATE VIEW v AS SELECT x FROM fan' >2.sql");
     let example = "author.name became NULL in 2 rows, such as id 1: 'Ada' -> NULL";
-    let output = desk.expect("rqctl rehearse 1.sql 2.sql", 0, example);
+    let output = desk.expect("rqctl rehearse --strict=false 1.sql 2.sql", 0, example);
+    desk.expect("rqctl rehearse 1.sql 2.sql", 8, example);
     assert!(
-        output.ends_with("empties author.name, breaks the view v, so it would fail with --strict"),
+        output.ends_with(
+            "empties author.name, breaks the view v, and passes only because of --strict=false"
+        ),
         "{output}"
     );
     let strict = "rqctl rehearse --strict 1.sql 2.sql";
@@ -133,7 +140,7 @@ fn only_the_up_section_of_a_file_is_run() {
 #[test]
 fn the_report_says_whether_undo_could_revert_the_migration() {
     let (_node, mut desk) = library();
-    let update = "echo 'UPDATE author SET name = 1' | rqctl rehearse";
+    let update = "echo 'UPDATE author SET name = 1' | rqctl rehearse --strict=false";
     desk.expect(update, 0, "Undo could revert");
     desk.expect(
         "echo 'CREATE VIRTUAL TABLE s USING fts5 (a)' | rqctl rehearse --strict",
@@ -220,12 +227,13 @@ fn the_file_of_a_tool_is_also_run_as_that_tool_would() {
     desk.expect("rqctl rehearse --strict < m.sql", 8, loss);
     desk.expect("echo .read m.sql | rqctl rehearse", 0, "name its file as an argument");
     desk.expect(
-        "rqctl rehearse m.sql",
+        "rqctl rehearse --strict=false m.sql",
         0,
-        "with its migration tool, so it would fail with --strict",
+        "with its migration tool, and passes only because of --strict=false",
     );
     let report: Value =
-        serde_json::from_str(&desk.ok("rqctl rehearse m.sql -o json 2>/dev/null")).unwrap();
+        serde_json::from_str(&desk.ok("rqctl rehearse --strict=false m.sql -o json 2>/dev/null"))
+            .unwrap();
     assert_eq!(report["lost_rows"], json!({}));
     assert_eq!(report["tool_run"]["lost_rows"], json!({ "book": 2 }));
 

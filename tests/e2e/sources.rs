@@ -111,6 +111,26 @@ fn every_entry_point_gives_the_committed_data_or_says_why_not() {
 }
 
 #[test]
+fn redirected_input_has_the_commits_of_its_wal_and_a_pipe_does_not() {
+    let mut desk = Desk::new();
+    let node = start(&mut desk, &[]);
+    let application = rusqlite::Connection::open(desk.path("live.db")).unwrap();
+    let writes = "CREATE TABLE t (v); PRAGMA journal_mode = WAL; INSERT INTO t VALUES (5)";
+    application.execute_batch(writes).unwrap();
+    desk.expect("rqctl load - < live.db", 11, "a process has the database open");
+
+    desk.ok("cp live.db app.db; cp live.db-wal app.db-wal; ln -s app.db link.db");
+    for (command, rows) in [
+        ("rqctl load - < app.db", 1),
+        ("cat app.db | rqctl load -", 0),
+        ("rqctl restore run - < link.db", 1),
+    ] {
+        desk.ok(&format!("{command} --confirm 1"));
+        assert_eq!(node.value("SELECT count(*) FROM t"), rows, "{command}");
+    }
+}
+
+#[test]
 fn a_wal_is_rejected_while_it_is_in_use_or_beside_another_database() {
     let mut desk = Desk::new();
     let node = start(&mut desk, &[]);

@@ -144,8 +144,9 @@ fn a_rehearsal_notices_lost_vectors(desk: &Desk) {
     let create = "CREATE VIRTUAL TABLE copied USING vec0(vector float[2]);
         INSERT INTO copied (vector) SELECT vector FROM embeddings;";
     for (migration, options, code, text) in [
-        (create, "--strict", 0, "Verdict: passed"),
-        ("INSERT INTO embeddings (vector) VALUES ('[2, 2]');", "--strict", 8, "changed in 1 row"),
+        (create, "", 0, "Verdict: passed"),
+        ("INSERT INTO embeddings (vector) VALUES ('[2, 2]');", "", 0, "Verdict: passed"),
+        ("UPDATE embeddings SET vector = '[2, 2]';", "", 8, "vectors changed in 1 row"),
         ("DELETE FROM [My Items] WHERE id = 'item 12';", "", 8, "My Items_rowids lost 1 row"),
     ] {
         fs::write(desk.path("migration.sql"), migration).unwrap();

@@ -42,7 +42,10 @@ impl Connector {
     pub(crate) fn client_for(&mut self, name: &str) -> Result<Client, Failure> {
         let profiles = Profiles::load()?;
         if profiles.profiles.contains_key(name) {
-            let settings = Settings::resolve(&Settings::default(), Some(name))?;
+            let settings = Settings::resolve(
+                &Settings { fk: self.flags.fk, ..Settings::default() },
+                Some(name),
+            )?;
             return self.make(&settings);
         }
         // Command-line flags apply to every connection; a profile's password is never sent to other hosts.

@@ -10,7 +10,7 @@ use rq_admin::cli::unless_accidental_help;
 use rq_client::Value;
 use rq_terminal::{
     level::ReadLevel,
-    settings::{Settings, duration},
+    settings::{ForeignKeysFlag, Settings, duration},
     terminal::colours,
 };
 
@@ -49,7 +49,7 @@ Files:
 
 Environment (flags take precedence):
   RQ_HOST RQ_USER RQ_PASSWORD RQ_PASSWORD_FILE RQ_CA RQ_CERT RQ_KEY
-  RQ_SERVER_NAME
+  RQ_SERVER_NAME RQ_FK
   RQ_PROFILE  (ignored if the command line gives a host that it lacks)
   RQSH_PAGER PAGER VISUAL EDITOR NO_COLOR FORCE_COLOR
   HTTP_PROXY HTTPS_PROXY NO_PROXY  (never used for hosts on this machine)
@@ -156,6 +156,9 @@ pub struct Cli {
     /// Do not run rqshrc before the prompt
     #[arg(long, help_heading = "What to run")]
     pub no_init: bool,
+    /// Whether to enforce foreign keys.
+    #[command(flatten)]
+    pub fk: ForeignKeysFlag,
     /// Answer yes to yes/no confirmations
     #[arg(short, long, help_heading = "Safety")]
     pub yes: bool,

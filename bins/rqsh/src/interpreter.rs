@@ -47,13 +47,14 @@ impl Shell {
             self.target.note(&format!("> {text}"));
         }
         let group = self.connection.own_writes.begin_group();
-        let done = match item.kind {
+        let done = self.enclose_drops(item).and_then(|must_run| match item.kind {
+            _ if !must_run => Ok(()),
             ItemKind::Command => (self.run_command)(self, &item.text),
             ItemKind::Statement => {
                 self.last.text.clone_from(&item.text);
                 self.run_statement(&item.text)
             }
-        };
+        });
         // A script may have left writes of a transaction on the server queued.
         let done = if self.scripts.depth == 0 { done.and(self.catch_up()) } else { done };
         self.connection.record_writes(group, &done);
@@ -107,9 +108,19 @@ impl Shell {
         }
         self.scripts.depth += 1;
         let mut outcome = ScriptProgress { name, first: None, is_ended: false };
+        let outer = self.session.foreign_keys.script;
         let read = self.run_lines(&mut outcome, source, read_ahead);
+        let mut done = read.and(outcome.first.map_or(Ok(()), Err));
+        // Without a prompt, the next script of the command line may complete a rebuild.
+        if self.invocation.is_interactive && self.scripts.depth == 1 {
+            done = done.and_then(|()| self.commit_drops());
+            if self.session.foreign_keys.drops.take().is_some() {
+                self.discard_transaction();
+            }
+        }
+        self.session.foreign_keys.script = outer;
         self.scripts.depth -= 1;
-        read.and(outcome.first.map_or(Ok(()), Err))
+        done
     }
 
     /// Runs a file. Inside a script, also looks in that script's directory, so that scripts work from any directory.
@@ -160,11 +171,12 @@ impl Shell {
     ) -> Result<(), Failure> {
         let name = if outcome.name.is_empty() { "--command" } else { outcome.name };
         let source = Script::open(source).map_err(|error| unreadable(name, 1, &error))?;
-        let source = UpSections::open(source, name, read_ahead, terminal::warn);
-        let source = source.map_err(|refusal| refused_at_start(&refusal))?;
+        let source = UpSections::open(source, name, read_ahead);
+        let mut source = source.map_err(|refusal| refused_at_start(&refusal))?;
         if let Some(notice) = source.notice() {
             terminal::say(&notice);
         }
+        self.review_script((read_ahead == ReadAhead::Full).then(|| source.text_ahead()))?;
         let mut source = BufReader::new(source);
         let mut script = ScriptParser::new(self.invocation.is_rqlite);
         let mut bytes = Vec::new();
@@ -290,7 +302,7 @@ fn check_large_file(name: &str, mut file: &File) -> Result<(), Failure> {
     }
     // The run itself reports any other error, with its line.
     if let Ok(script) = Script::open(file) {
-        let sections = UpSections::open(script, name, ReadAhead::Available, |_| {});
+        let sections = UpSections::open(script, name, ReadAhead::Available);
         let mut sections = sections.map_err(|refusal| refused_at_start(&refusal))?;
         if let Err(error) = io::copy(&mut sections, &mut io::sink())
             && let Some(refusal) = Refusal::of(&error)

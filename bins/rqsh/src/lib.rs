@@ -4,7 +4,7 @@
 //! splits both into items, which `interpreter` runs. A dot command is defined in `catalog` and handled in `commands`. A statement
 //! goes to `statement`, which queues it in a `transaction`, runs it in one that is `live` on the server, or passes it to
 //! `request`. There `connection` sends it, `output` prints its rows as they arrive, and `summary` describes the result.
-//! `lookup` and `diagnostic` explain errors.
+//! `foreign_keys` and `drops` enforce foreign keys, and `lookup` and `diagnostic` explain errors.
 //!
 //! The modules are declared from the bottom up: each uses only those in its own group or an earlier one.
 
@@ -40,6 +40,8 @@ mod suggest;
 // Running statements and scripts.
 mod commit;
 mod confirm;
+mod drops;
+mod foreign_keys;
 mod interpreter;
 mod live;
 mod lookup;
@@ -204,6 +206,7 @@ fn run_sources(shell: &mut Shell, sources: &[ScriptSource], is_whole: bool) -> R
             shell.commit()
         }?;
     }
+    shell.commit_drops()?;
     shell.end_of_input()?;
     first.map_or(Ok(()), Err)
 }
@@ -229,7 +232,7 @@ fn prompt(shell: &mut Shell, no_init: bool) -> Result<u8, Failure> {
 }
 
 fn access(cli: &Cli) -> Result<Connector, Failure> {
-    let mut flags = cli.settings.clone();
+    let mut flags = Settings { fk: cli.fk.choice, ..cli.settings.clone() };
     if let Some(host) = &cli.host {
         let looks_like_file =
             [".sql", ".db", ".sqlite", ".sqlite3"].iter().any(|end| host.ends_with(end));

@@ -12,6 +12,10 @@ use rq_client::{
     Executed, Statement, Transaction as ServerTransaction, TransactionError, TransactionMode,
     TransactionOptions, Value,
 };
+use rq_sql::{
+    foreign_keys::{ENFORCE, ENFORCE_EXCEPT_DROP},
+    sqlite_messages::is_drop_exception_unknown,
+};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -57,7 +61,7 @@ impl Shell {
     }
 
     fn begin_for_prompt(
-        &self,
+        &mut self,
         is_concurrent: bool,
     ) -> Result<Result<ServerTransaction, TransactionError>, Failure> {
         if is_concurrent {
@@ -68,15 +72,29 @@ impl Shell {
     }
 
     fn begin_on_server(
-        &self,
+        &mut self,
         mode: TransactionMode,
         releases_lock: bool,
     ) -> Result<Result<ServerTransaction, TransactionError>, Failure> {
         let mut options = TransactionOptions::default();
         (options.mode, options.releases_lock) = (mode, releases_lock);
-        options.settings = self.session.pragmas.values().cloned().collect();
-        let client = self.connection.client();
-        self.connection.wait(async { Ok::<_, Failure>(client.transaction_with(options).await) })
+        let mut pragma = self.session_pragma()?;
+        loop {
+            self.session.foreign_keys.session_pragma = pragma;
+            let own = self.session.pragmas.values().cloned();
+            options.settings = pragma.map(Statement::new).into_iter().chain(own).collect();
+            let beginning = self.connection.client().transaction_with(options.clone());
+            match self.connection.wait(async { Ok::<_, Failure>(beginning.await) })? {
+                // On a node of the previous release, the shell refuses the drop of a parent instead.
+                Err(error)
+                    if pragma == Some(ENFORCE_EXCEPT_DROP)
+                        && is_drop_exception_unknown(&error.to_string()) =>
+                {
+                    pragma = Some(ENFORCE);
+                }
+                begun => return Ok(begun),
+            }
+        }
     }
 
     /// Runs a statement in the transaction on the server, and prints its result. The writes of a script are queued
@@ -237,6 +255,7 @@ impl Shell {
     /// It was not committed, or its outcome is unknown.
     pub(crate) fn commit_live(&mut self) -> Result<Duration, Failure> {
         self.catch_up()?;
+        self.check_live_drops()?;
         let (began, mut open) = (Instant::now(), self.take_live()?);
         let commit = async { Ok::<_, Failure>(open.try_commit().await) };
         let reason = match self.connection.wait_for_write(commit) {
@@ -284,7 +303,7 @@ impl Shell {
 
     /// Sends statements, and returns the results up to the first error. Ctrl-C aborts the transaction, as in psql.
     fn send_live(&mut self, statements: &[Statement]) -> (Vec<Executed>, Result<(), Failure>) {
-        let mut open = match self.take_live() {
+        let mut open = match self.review_live(statements).and_then(|()| self.take_live()) {
             Ok(open) => open,
             Err(failure) => return (Vec::new(), Err(failure)),
         };

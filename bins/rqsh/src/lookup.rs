@@ -155,6 +155,11 @@ impl Shell {
         if sqlite_messages::is_foreign_key_violation(message) {
             explained.push_str(&self.schema.get().foreign_keys_of(text));
         }
+        if let Some(advice) =
+            rq_admin::foreign_keys::advice(self.session.foreign_keys.pragma, message)
+        {
+            explained.push_str(&format!("\n{advice}"));
+        }
         let exit = match code.and_then(Code::from_name) {
             Some(Code::StaleRead | Code::LeaderNotFound | Code::DiskFull) => Exit::NotReady,
             Some(code)

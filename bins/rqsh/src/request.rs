@@ -1,5 +1,6 @@
 //! Sends statements to the read or write endpoint and prints their results.
 
+use rq_admin::foreign_keys::explain;
 use rq_api::rqlite_messages;
 use rq_api::{
     error::Code,
@@ -107,15 +108,15 @@ impl Shell {
         if self.invocation.is_interactive {
             self.follow_schema();
         }
+        // A statement that only changes a setting does not need the session's settings sent before it.
+        let settings = match call.statements {
+            [only] if sql::setting(&only.sql).is_some() => Vec::new(),
+            statements => self.settings_for(statements, call.params.transaction)?,
+        };
         // Withhold the output: rows of a transaction that rolls back must not be shown.
         if call.params.transaction {
             self.target.hold();
         }
-        // A statement that only changes a setting does not need the session's settings sent before it.
-        let settings: Vec<_> = match call.statements {
-            [only] if sql::setting(&only.sql).is_some() => Vec::new(),
-            _ => self.session.pragmas.values().cloned().collect(),
-        };
         let (connection, style) = (&self.connection, self.style());
         self.target.take_paged();
         let is_stopped = || connection.is_interrupted();
@@ -148,7 +149,8 @@ impl Shell {
         let mut response = response.map_err(|failure| self.with_read_advice(failure))?;
         response.elapsed = response.elapsed.saturating_sub(paged);
         self.session.last_index = response.tail.raft_index.or(self.session.last_index);
-        take_pragma_results(&settings, &mut ended)?;
+        take_pragma_results(&settings, &mut ended)
+            .map_err(|failure| explain(self.session.foreign_keys.pragma, failure))?;
         let error = error.filter(|error| error.kind() != std::io::ErrorKind::BrokenPipe);
         let unwritten =
             |error| Failure::new(Exit::Failed, format!("the result cannot be written: {error}"));

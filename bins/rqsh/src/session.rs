@@ -1,8 +1,10 @@
 //! The SQL state that a database connection would hold. Each request has its own connection, so the shell holds it instead.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Instant};
 
+use rq_admin::foreign_keys::SchemaVersion;
 use rq_client::Statement;
+use rq_sql::foreign_keys::Review;
 
 use crate::{parameters::Parameters, sql};
 
@@ -19,6 +21,41 @@ pub(crate) struct ShellState {
     pub(crate) pragmas: BTreeMap<&'static str, Statement>,
     /// The Raft index of the shell's last write. A node must have applied it before the schema is read from it.
     pub(crate) last_index: Option<u64>,
+    /// How foreign keys are enforced.
+    pub(crate) foreign_keys: ForeignKeys,
+}
+
+/// The state of the enforcement of foreign keys.
+#[derive(Debug, Default)]
+pub(crate) struct ForeignKeys {
+    /// The review of the statements so far; `None` before the first write.
+    pub(crate) review: Option<Review>,
+    /// The version of the review's schema.
+    pub(crate) version: SchemaVersion,
+    /// When that version was last checked.
+    pub(crate) checked_at: Option<Instant>,
+    /// Whether the shell itself may have changed the schema since then.
+    pub(crate) is_stale: bool,
+    /// What is known about the running script.
+    pub(crate) script: ScriptKnowledge,
+    /// The PRAGMA that preceded the last request.
+    pub(crate) pragma: Option<&'static str>,
+    /// The PRAGMA with which the last transaction on the server began.
+    pub(crate) session_pragma: Option<&'static str>,
+    /// The review of the open transaction, if the shell has begun that for a `DROP TABLE`.
+    pub(crate) drops: Option<Review>,
+}
+
+/// How much of a script is known before it runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum ScriptKnowledge {
+    /// The statements are typed, or come from a pipe.
+    #[default]
+    Unknown,
+    /// The script is a file, or part of the command line.
+    Known,
+    /// It is also a dump, to its end.
+    Dump,
 }
 
 /// The statements since BEGIN.

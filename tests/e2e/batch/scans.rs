@@ -44,7 +44,7 @@ fn the_named_index_avoids_the_scan() {
         ("'DELETE FROM runs' --fk", "lines_by_run"),
         ("'DELETE FROM t' --fk", "lines_by_run"),
     ] {
-        let plan = format!("rqctl batch --dry-run {arguments}");
+        let plan = format!("RQ_FK=false rqctl batch --dry-run {arguments}");
         let output = desk.expect(&plan, 0, index);
         assert_eq!(output.matches("To avoid that").count(), 1, "{output}");
         execute(&node, after(&output, "To avoid that: "));
@@ -53,7 +53,7 @@ fn the_named_index_avoids_the_scan() {
         execute(&node, &format!("DROP INDEX {index}"));
     }
     for sql in ["DELETE FROM t", "DELETE FROM t WHERE id IN small"] {
-        let output = desk.ok(&format!("rqctl batch --dry-run '{sql}'"));
+        let output = desk.ok(&format!("rqctl batch --dry-run --fk=false '{sql}'"));
         assert!(!output.contains("To avoid that"), "{sql}: {output}");
     }
 }

@@ -144,7 +144,7 @@ fn a_job_has_the_result_of_its_statement_or_is_refused() {
 
         execute(&node, &setup);
         fs::write(desk.path("sql"), &sql).unwrap();
-        let flags = format!("--yes --max-rows {rows} {}", if enforces_keys { "--fk" } else { "" });
+        let flags = format!("--yes --max-rows {rows} --fk={enforces_keys}");
         let (code, output) = desk.run(&format!("rqctl batch \"$(cat sql)\" {flags}"));
         let description =
             format!("seed {seed}, case {case}:\n{setup}{sql} {flags}\n{single}\n{output}");

@@ -28,7 +28,7 @@ fn port(ports: &PortBlock) -> String {
 #[test]
 fn the_shell_sees_the_sample_and_a_failover_and_leaves_nothing_behind() {
     let (home, ports) = (Workstation::new(), PortBlock::four_digits());
-    let script = ".shell echo shell on $RQ_HOST\n\
+    let script = ".shell echo fk is $RQ_FK, shell on $RQ_HOST\n\
                   .shell rqctl demo kill leader\n\
                   .shell until rqctl health -q; do sleep 0.1; done\n\
                   DELETE FROM rides WHERE id > 150;\n\
@@ -38,7 +38,9 @@ fn the_shell_sees_the_sample_and_a_failover_and_leaves_nothing_behind() {
     fs::write(home.path("script"), script.replace("PORT", &format!("{}01", ports.prefix())))
         .unwrap();
     let said = home.run(&format!("RQ_PROFILE=other rqctl demo {} < script", port(&ports)));
-    for expected in ["/console/", "node 1 was killed", "node 1 was started", "150 rides"] {
+    for expected in
+        ["/console/", "fk is true", "node 1 was killed", "node 1 was started", "150 rides"]
+    {
         assert!(said.contains(expected), "{expected}: {said}");
     }
     assert!(said.contains(&format!("shell on localhost:{}03,", ports.prefix())), "{said}");

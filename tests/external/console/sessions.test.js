@@ -48,6 +48,10 @@ test("a transaction stays open between runs, blocks nobody, and is committed or 
 test("a transaction has the values, parameters and foreign keys of any other run", async () => {
   const { page } = await visit(editor);
   await execute("CREATE TABLE orders (user REFERENCES users)");
+  await run(page, "BEGIN; INSERT INTO orders VALUES (404)");
+  await page.getByText('set "Foreign keys" below the SQL editor to off').waitFor();
+  await finish(page, "Roll back");
+  await page.getByLabel("Foreign keys").selectOption("off");
   await run(page, "BEGIN; INSERT INTO orders VALUES (404); SELECT *, -1e999 FROM users");
   assert.deepEqual(await rows(page, "Result"), [
     ["1", "Ada", "NULL", "0.5", "-9e999"],
@@ -68,6 +72,35 @@ test("a transaction has the values, parameters and foreign keys of any other run
   }
   await finish(page, "Commit");
   assert.deepEqual(await execute("SELECT user FROM orders"), [[404]]);
+});
+
+test("foreign keys are enforced, cascade only by choice, and never through DROP TABLE", async () => {
+  const { page } = await visit(editor);
+  await execute(
+    "CREATE TABLE shelves (id INTEGER PRIMARY KEY)",
+    "CREATE TABLE books (shelf REFERENCES shelves ON DELETE CASCADE)",
+    "INSERT INTO shelves VALUES (1), (2)",
+    "INSERT INTO books VALUES (1), (2)",
+  );
+  const books = () => execute("SELECT shelf FROM books");
+  await run(page, "INSERT INTO books VALUES (404)");
+  await page.getByText('set "Foreign keys" below the SQL editor to off').waitFor();
+  await run(page, "INSERT INTO books VALUES (1); DELETE FROM shelves WHERE id = 2");
+  assert.match(await top(page), /Not run: nothing has decided/);
+  assert.deepEqual(await books(), [[1], [2]]);
+
+  await page.getByLabel("Foreign keys").selectOption("on");
+  await run(page, "DELETE FROM shelves WHERE id = 2");
+  assert.deepEqual(await books(), [[1]]);
+  for (const [rest, outcome] of [
+    ["", /without their parent in shelves/],
+    ["CREATE TABLE shelves (id INTEGER PRIMARY KEY, name); INSERT INTO shelves VALUES (1, 'new')", /1 row changed/],
+  ]) {
+    await run(page, `DROP TABLE shelves; ${rest}`);
+    await page.locator("#results").getByText(outcome).first().waitFor();
+    assert.deepEqual(await books(), [[1]]);
+  }
+  await execute("DROP TABLE books", "DROP TABLE shelves");
 });
 
 test("a transaction that conflicts or is lost commits nothing, nor do the statements after it", async () => {

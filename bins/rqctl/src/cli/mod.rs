@@ -124,8 +124,8 @@ pub enum Command {
     Diff(Diff),
     /// Run a migration on a temporary copy, and show what it would change and lose
     ///
-    /// Exits with code 3 if the migration fails, and with 8 if it loses rows or, with --strict, loses or breaks
-    /// anything. See: rqctl manual schema
+    /// Exits with code 3 if the migration fails, and with 8 if it loses or breaks anything.
+    /// See: rqctl manual schema
     Rehearse(Rehearse),
     /// Watch the nodes, the slowest statements, running reads and open transactions on one live screen
     ///
@@ -247,6 +247,9 @@ pub enum Profile {
         /// statements
         #[arg(long)]
         production: bool,
+        /// Whether the tools enforce foreign keys.
+        #[command(flatten)]
+        fk: rq_terminal::settings::ForeignKeysFlag,
         /// Object store, like `s3://BUCKET/PREFIX?endpoint=URL`. Its parameters apply to all URLs in that bucket, and the
         /// archive commands use it when the cluster reports no archive
         #[arg(long, value_name = "URL", value_parser = rq_admin::cli::parse_store)]

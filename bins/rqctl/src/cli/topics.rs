@@ -18,7 +18,7 @@ In a systemd unit for mount or app run:
 const ENVIRONMENT: &str = "\
 Environment variables (flags take precedence):
   RQ_HOST RQ_USER RQ_PASSWORD RQ_PASSWORD_FILE RQ_CA RQ_CERT RQ_KEY
-  RQ_SERVER_NAME RQ_IDENTITY NO_COLOR FORCE_COLOR
+  RQ_SERVER_NAME RQ_IDENTITY RQ_FK NO_COLOR FORCE_COLOR
   RQ_PROFILE  (ignored for a --host that is not in this profile)
   HTTP_PROXY HTTPS_PROXY NO_PROXY  (ignored for loopback hosts)";
 

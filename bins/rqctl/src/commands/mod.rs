@@ -183,7 +183,7 @@ async fn dispatch(context: &Context, command: Command) -> Result<u8, Failure> {
         }
         Command::Load(args) => match &args.table {
             Some(table) => rows::load(context, &args.file, table, &args.rows).await,
-            None => replace::load(context, &args.file).await,
+            None => replace::load(context, &args.file, args.rows.fk).await,
         },
         Command::Runbook { name } => manual::runbook(context, name.as_deref()),
         Command::Manual { words } => manual::manual(context, &words),

@@ -30,11 +30,12 @@ pub(super) fn run(context: &Context, command: Profile) -> Result<(), Failure> {
     let mut own = old.clone();
     let (name, change, done) = match command {
         Profile::List => return context.print(&list(&known)),
-        Profile::Set { name, level, production, store, encrypt_to } => {
+        Profile::Set { name, level, production, fk, store, encrypt_to } => {
             let identity = context.global.identity.clone().map(whole);
             let settings = Settings {
                 level,
                 production,
+                fk: fk.choice,
                 store,
                 identity,
                 encrypt_to: recipients(encrypt_to)?,

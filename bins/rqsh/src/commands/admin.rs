@@ -75,14 +75,23 @@ pub(super) fn execute(
         confirm: flags.confirm.or_else(|| shell.invocation.consent.confirm.clone()),
         quiet: flags.quiet || shell.invocation.is_quiet,
         // Needed to print the command that undoes a change.
-        settings: Settings { level: None, production: false, ..shell.access.settings.clone() },
+        settings: Settings {
+            level: None,
+            production: false,
+            fk: shell.foreign_keys_choice(),
+            ..shell.access.settings.clone()
+        },
         ..flags
     };
+    // The settings have the value of this PRAGMA, so that the command's own --fk can override it.
+    let mut pragmas = shell.session.pragmas.clone();
+    pragmas.remove("foreign_keys");
     let session = ShellSession {
         client: shell.connection.client().aside(),
         production: shell.access.production().map(str::to_owned),
-        pragmas: shell.session.pragmas.values().cloned().collect(),
+        pragmas: pragmas.into_values().collect(),
     };
+    shell.session.foreign_keys.is_stale = true;
     let context = Context::for_shell(flags, session);
     let running = Box::pin(async {
         let _status_line = context.status_line("running the command");

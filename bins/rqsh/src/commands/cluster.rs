@@ -148,7 +148,7 @@ pub(super) fn load(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     let Some((args, flags)) = parse::<Load>(arguments)? else { return Ok(()) };
     execute(shell, flags, async |context| match &args.table {
         Some(table) => commands::rows::load(context, &args.file, table, &args.rows).await,
-        None => commands::restore::replace::load(context, &args.file).await,
+        None => commands::restore::replace::load(context, &args.file, args.rows.fk).await,
     })
 }
 

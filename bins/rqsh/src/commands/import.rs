@@ -71,7 +71,14 @@ fn run(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
                 "--rejects cannot be used in a transaction, which imports all rows or none",
             ));
         }
+        if rows.fk.choice.is_some() {
+            return Err(not_applicable(
+                "--fk cannot change within a transaction; give it to rqsh, or set PRAGMA foreign_keys before BEGIN",
+            ));
+        }
         shell.continue_on_server()?;
+    } else if shell.is_table_of_dump(&table) {
+        rows.fk.choice.get_or_insert(false);
     }
 
     let output = file.strip_prefix('|').map(output_of).transpose()?;
@@ -108,6 +115,7 @@ fn import_in_transaction(
     })?;
     let Some(mut plan) = plan else { return Ok(()) };
 
+    shell.allow_later_parents(table)?;
     let statements = std::mem::take(&mut plan.statements);
     let unchanged = shell.run_import(statements).map_err(|(index, failure)| Failure {
         message: format!("{}: {}", plan.location(index), failure.message),

@@ -246,6 +246,7 @@ pub(super) fn connect(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
     }
     shell.connection.request_members();
     shell.session.pragmas.clear();
+    shell.session.foreign_keys.review = None;
     shell.session.last_index = None;
     *shell.schema.get() = Schema::default();
     shell.refresh_schema();

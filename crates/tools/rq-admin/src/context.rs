@@ -16,7 +16,7 @@ use rq_terminal::{
     interruption, long_write, profile,
     progress::ProgressMode,
     report::{Format, Report, versioned},
-    settings::Settings,
+    settings::{ForeignKeysFlag, Settings},
     status_line::StatusLine,
     terminal::{self, Consent, Danger},
 };
@@ -181,6 +181,11 @@ impl Context {
             None => profile::from_environment(flags)?,
         };
         Settings::resolve(flags, profile.as_deref())
+    }
+
+    /// Whether to enforce foreign keys, if the flag, the profile or the environment says so.
+    pub(crate) fn foreign_keys(&self, flag: ForeignKeysFlag) -> Result<Option<bool>, Failure> {
+        Ok(flag.choice.or(self.settings()?.fk))
     }
 
     /// The identity file: from `--identity`, the profile or the environment.
@@ -376,6 +381,7 @@ impl Context {
         let flags = &self.global.settings;
         let mut settings = flags.clone().expand_url().unwrap_or_else(|_| flags.clone());
         (settings.level, settings.store) = (None, None);
+        settings.fk = None;
         if let Some(client) = &self.client {
             settings.hosts = vec![client.preferred_host().to_string()];
         }

@@ -11,6 +11,7 @@
 //! - [`backup`]: finding, reading, writing and checking backups;
 //! - [`Location`]: the path or URL of a backup or an archive;
 //! - [`Context`]: connection, output and confirmation;
+//! - [`foreign_keys`]: reading the schema for the review of a write, and explaining its errors;
 //! - [`statistics`]: finding tables whose statistics are missing or outdated;
 //! - [`files`], [`unit_file`]: writing configuration files and systemd units;
 //! - [`cli`]: the argument types.
@@ -23,6 +24,7 @@ mod context;
 mod location;
 
 pub mod files;
+pub mod foreign_keys;
 pub mod rqlite;
 pub mod statistics;
 pub mod store_timeout;

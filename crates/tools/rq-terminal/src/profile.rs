@@ -127,10 +127,10 @@ impl Settings {
         if let Some(name) = profile {
             return settings
                 .or(Profiles::load()?.settings(name)?)
-                .or(Self::from_environment())
+                .or(Self::from_environment()?)
                 .expand_url();
         }
-        let settings = settings.or(Self::from_environment()).expand_url()?;
+        let settings = settings.or(Self::from_environment()?).expand_url()?;
         if !settings.hosts.is_empty() {
             return Ok(settings);
         }

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use clap::{Args, ValueEnum, ValueHint};
+use clap::{Args, ValueEnum, ValueHint, builder::BoolishValueParser};
 use rq_api::duration::GoDuration;
 use rq_client::{Credentials, Host, Options, TimeLimits, TlsOptions};
 use serde::{Deserialize, Serialize};
@@ -34,6 +34,15 @@ pub enum Tls {
     Require,
     /// Encrypted; the certificate and its host name are verified
     VerifyFull,
+}
+
+/// The switch `--fk`.
+#[derive(Args, Clone, Copy, Debug, Default)]
+pub struct ForeignKeysFlag {
+    /// Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK;
+    /// otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
+    #[arg(long = "fk", id = "fk", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = BoolishValueParser::new(), hide_possible_values = true, help_heading = "Safety")]
+    pub choice: Option<bool>,
 }
 
 /// Connection settings, all optional. A profile has the same fields as the flags.
@@ -89,6 +98,10 @@ pub struct Settings {
     #[arg(skip)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub production: bool,
+    /// Whether the tools enforce foreign keys, from a profile or the environment.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fk: Option<bool>,
     /// The URL of the object store for backups and the archive, with its parameters. Only a profile can set it.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -159,11 +172,21 @@ impl Settings {
     }
 
     /// Reads the settings from the `RQ_*` environment variables.
-    pub(crate) fn from_environment() -> Self {
+    ///
+    /// # Errors
+    /// `RQ_FK` is not a boolean.
+    pub(crate) fn from_environment() -> Result<Self, Failure> {
         let text = |name| env::var(name).ok().filter(|value| !value.is_empty());
         let path = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let hosts = text("RQ_HOST").unwrap_or_default();
-        Self {
+        let fk = match text("RQ_FK").map(|value| value.to_ascii_lowercase()).as_deref() {
+            None => None,
+            Some("true" | "on" | "yes" | "1") => Some(true),
+            Some("false" | "off" | "no" | "0") => Some(false),
+            Some(_) => return Err(Failure::new(Exit::Usage, "RQ_FK must be true or false")),
+        };
+        Ok(Self {
+            fk,
             hosts: hosts.split(',').filter(|host| !host.is_empty()).map(str::to_owned).collect(),
             user: text("RQ_USER"),
             password_file: path("RQ_PASSWORD_FILE"),
@@ -174,7 +197,7 @@ impl Settings {
             server_name: text("RQ_SERVER_NAME"),
             identity: path("RQ_IDENTITY"),
             ..Self::default()
-        }
+        })
     }
 
     /// Fills in the missing settings from `others`.
@@ -206,6 +229,7 @@ impl Settings {
             insecure: self.insecure || others.insecure,
             level: self.level.or(others.level),
             production: self.production || others.production,
+            fk: self.fk.or(others.fk),
             store: self.store.or(others.store),
             identity: self.identity.or(others.identity),
             encrypt_to: if self.encrypt_to.is_empty() {
@@ -230,6 +254,7 @@ impl Settings {
         let flags = keys.as_object().into_iter().flatten().map(|(key, value)| {
             match (key.as_str(), value.as_str()) {
                 ("hosts", _) => format!("--host={hosts}"),
+                ("fk", _) => format!("--{key}={value}"),
                 ("password-command", _) => format!("--{key}=COMMAND"),
                 (_, Some(value)) => format!("--{key}={value}"),
                 (_, None) => format!("--{key}"),

@@ -144,7 +144,7 @@ fn open_shell(rqsh: &Path, hosts: &[String]) -> io::Result<Child> {
         command.env_remove(name);
     }
     let path = env::join_paths(search_path()).map_err(io::Error::other)?;
-    command.env("RQ_HOST", hosts.join(",")).env("PATH", path).spawn()
+    command.env("RQ_HOST", hosts.join(",")).env("RQ_FK", "true").env("PATH", path).spawn()
 }
 
 /// The addresses of the demo, and what to try.
@@ -157,7 +157,7 @@ fn report(cluster: &mut DemoCluster, args: &Demo) -> Report {
     let fate = if layout.is_temporary { "removed at exit" } else { "kept at exit" };
     let mut text = format!(
         "A demo cluster of {} is running, on localhost only and without passwords.\n\n  \
-         Console     {}/console/\n  Clients     {} (rqlite and libSQL)\n  Tools       export RQ_HOST={}\n  \
+         Console     {}/console/\n  Clients     {} (rqlite and libSQL)\n  Tools       export RQ_HOST={} RQ_FK=true\n  \
          Data, logs  {} ({fate})\n  Archive     {}\n\n",
         counted(hosts.len(), "node"),
         urls[0],

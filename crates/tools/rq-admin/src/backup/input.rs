@@ -138,11 +138,13 @@ impl BackupInput {
         let name = location.input_name();
         let unreadable = |error: io::Error| catalog::unreadable(&name, &error);
         let (mut database, mut recovered) = (None, None);
-        let (reader, length): (Box<dyn Read + Send>, _) = if location.is_stream() {
+        let redirected = if location.is_stream() { wal_copy::redirected_database() } else { None };
+        let is_stream = location.is_stream() && redirected.is_none();
+        let (reader, length): (Box<dyn Read + Send>, _) = if is_stream {
             (Box::new(StandardInput::open()), None)
         } else {
             // For a downloaded object, the path serves only as its name in errors.
-            let path = location.local().unwrap_or(Path::new(&name));
+            let path = location.local().or(redirected.as_deref()).unwrap_or(Path::new(&name));
             let file;
             let opened = while_responsive(path, |path| open_file(path, downloaded));
             (file, recovered) = opened.map_err(unreadable)??;

@@ -34,6 +34,17 @@ pub(super) fn open(path: &Path, refusal: &str) -> Result<(SourceFile, ScratchDir
     })
 }
 
+/// The path of the file from which standard input is redirected, if that file has a WAL or a journal beside it.
+pub(super) fn redirected_database() -> Option<PathBuf> {
+    #[cfg(target_os = "macos")]
+    let path = PathBuf::from(rustix::fs::getpath(io::stdin()).ok()?.into_string().ok()?);
+    #[cfg(not(target_os = "macos"))]
+    let path = std::fs::read_link("/proc/self/fd/0").ok()?;
+
+    let has_file = |suffix| with_suffix(&path, suffix).metadata().is_ok_and(|it| it.len() > 0);
+    (path.is_file() && (has_file("-wal") || has_file("-journal"))).then_some(path)
+}
+
 fn recover(path: &Path) -> io::Result<(SourceFile, ScratchDirectory)> {
     let path = path.canonicalize()?;
     let (database, wal) = (File::open(&path)?, File::open(with_suffix(&path, "-wal"))?);

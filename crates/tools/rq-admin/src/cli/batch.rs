@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, ValueHint};
-use rq_terminal::settings::duration;
+use rq_terminal::settings::{ForeignKeysFlag, duration};
 
 use super::cron::CronOptions;
 
@@ -28,9 +28,9 @@ pub struct Batch {
     /// Accept that each batch evaluates the condition on the data of its moment, which earlier batches may have changed
     #[arg(long)]
     pub as_it_runs: bool,
-    /// Enforce foreign keys and run their actions, even if the nodes run without -fk
-    #[arg(long)]
-    pub fk: bool,
+    /// Whether to enforce foreign keys.
+    #[command(flatten)]
+    pub fk: ForeignKeysFlag,
     /// How long the node should run each batch, and so delay other writes [default: 50ms]
     #[arg(long, value_name = "TIME", value_parser = duration, help_heading = "Pace")]
     pub batch_time: Option<Duration>,

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, ValueHint};
+use clap::{ArgAction, Args, ValueHint, builder::BoolishValueParser};
+use rq_terminal::settings::ForeignKeysFlag;
 
 use super::target::RecoveryTarget;
 use crate::Location;
@@ -46,8 +47,8 @@ pub struct Rehearse {
     /// Copy the state at this time, from --from or else from the cluster's archive
     #[arg(long, value_name = "TIME")]
     pub at: Option<RecoveryTarget>,
-    /// Fail on any loss or breakage, and not only on lost rows
-    #[arg(long)]
+    /// Fail on any loss or breakage; with --strict=false, only on lost rows
+    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "true", default_missing_value = "true", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     pub strict: bool,
     /// Fail if the migration changes nothing, as when a tool gives up at a question
     #[arg(long)]
@@ -58,9 +59,9 @@ pub struct Rehearse {
     /// Accept the findings on this table, TABLE.COLUMN, index, trigger, view or constraint, or one kind of them, like users.fax:not-null; may be repeated
     #[arg(long, value_name = "NAME")]
     pub allow_loss: Vec<String>,
-    /// Enforce foreign keys, as rqd -fk does [default: as in the cluster]
-    #[arg(long)]
-    pub fk: bool,
+    /// Whether to enforce foreign keys.
+    #[command(flatten)]
+    pub fk: ForeignKeysFlag,
     /// SQLite extensions for the copy, as for rqd -extensions-path
     #[arg(long, value_name = "PATHS", value_hint = ValueHint::AnyPath)]
     pub extensions_path: Option<String>,

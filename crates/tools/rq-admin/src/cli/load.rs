@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint};
 use rq_rows::{Encoding, Format, date::DateFormat, encoding, number::Mark};
+use rq_terminal::settings::ForeignKeysFlag;
 
 use super::target::RecoveryTarget;
 use crate::Location;
@@ -43,6 +44,9 @@ pub struct Load {
 #[command(next_help_heading = "Importing rows")]
 #[expect(clippy::struct_excessive_bools, reason = "each is an independent flag")]
 pub struct Rows {
+    /// Whether to enforce foreign keys, also for a script.
+    #[command(flatten)]
+    pub fk: ForeignKeysFlag,
     /// The file's name in messages, if not its path.
     #[arg(skip)]
     pub source_name: Option<String>,

@@ -19,8 +19,6 @@ pub(super) enum Annotation {
     Unknown,
     /// A Down comment whose prefix is not quite that of a tool.
     MisspelledDown,
-    /// Resembles the start of a Down section, but is no annotation of these tools.
-    PlainDown,
 }
 
 impl Annotation {
@@ -32,7 +30,7 @@ impl Annotation {
         let parts: Vec<_> = parts.filter(|part| !part.is_empty()).collect();
         let mut annotations = parts.iter().filter_map(|part| Self::of_tool(part));
         if is_alone && let [only] = parts.as_slice() {
-            return annotations.next().or_else(|| Self::of_other_tool(only));
+            return annotations.next().or_else(|| Self::of_misspelled_tool(only));
         }
         let misplaced = annotations.map(|annotation| match annotation {
             Self::Up | Self::Down | Self::MalformedSection => Self::MalformedSection,
@@ -80,14 +78,37 @@ impl Annotation {
         })
     }
 
-    /// Recognizes the comments of other tools, and a misspelled prefix, as in `-- goose Down`.
-    fn of_other_tool(text: &str) -> Option<Self> {
+    /// Recognizes a misspelled prefix, as in `-- goose Down`.
+    fn of_misspelled_tool(text: &str) -> Option<Self> {
         let words = text.split(|character: char| !character.is_alphanumeric());
         match words.filter(|word| !word.is_empty()).collect::<Vec<_>>().as_slice() {
             ["goose" | "migrate", "up"] => Some(Self::Unknown),
             ["goose" | "migrate", "down"] => Some(Self::MisspelledDown),
-            ["down" | "downs"] | ["down", "migration"] => Some(Self::PlainDown),
             _ => None,
         }
     }
+}
+
+/// The words with which other tools, and people, announce the statements that revert a migration.
+const DOWN_WORDS: [&str; 6] = ["down", "downs", "downgrade", "rollback", "revert", "undo"];
+
+/// The words that can accompany one of [`DOWN_WORDS`] in a marker.
+const MARKER_WORDS: [&str; 9] =
+    ["begin", "goose", "migrate", "migration", "script", "section", "sql", "start", "statements"];
+
+/// Whether a line is a comment that only marks the start of the reverting statements, like `-- Down` or `/* undo */`.
+pub(super) fn is_down_marker(line: &[u8]) -> bool {
+    let line = line.trim_ascii_end();
+    let is_comment = line.starts_with(b"--")
+        || line.starts_with(b"#")
+        || line.starts_with(b"/*") && line.ends_with(b"*/");
+    // With a semicolon, it is a statement that was commented out.
+    if !is_comment || line.contains(&b';') {
+        return false;
+    }
+
+    let text = String::from_utf8_lossy(line).to_ascii_lowercase().replace("roll back", "rollback");
+    let words = text.split(|character: char| !character.is_alphanumeric());
+    let mut words = words.filter(|word| !word.is_empty() && !MARKER_WORDS.contains(word));
+    words.next().is_some_and(|word| DOWN_WORDS.contains(&word)) && words.next().is_none()
 }

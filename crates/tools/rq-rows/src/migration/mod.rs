@@ -3,8 +3,9 @@
 //! Those tools mark the sections with comments, so SQLite alone would run the migration and then
 //! its reversal. Every script of `rqsh`, `rqctl load` and `rqctl rehearse` passes through
 //! [`UpSections`], so that they all run the same statements. A script whose sections are uncertain
-//! is refused, because a wrong guess either drops data or skips a migration. So is a script in
-//! which a comment continues past a carriage return.
+//! is refused, because a wrong guess either drops data or skips a migration. So is a script with
+//! statements below a comment such as `-- Rollback`, or in which a comment continues past a carriage
+//! return.
 
 mod annotation;
 
@@ -15,9 +16,9 @@ use std::{
     io::{self, BufRead as _, BufReader, ErrorKind, Read},
 };
 
-use rq_sql::split::HiddenLineDetector;
+use rq_sql::split::{HiddenLineDetector, statements};
 
-use self::annotation::Annotation;
+use self::annotation::{Annotation, is_down_marker};
 use crate::script::{Lexer, Script};
 
 /// A longer line is read in parts.
@@ -84,12 +85,13 @@ enum Section {
 pub struct UpSections<R> {
     source: BufReader<R>,
     name: String,
-    warn: fn(&str),
     section: Section,
     up_sections: Vec<UpSection>,
     /// Whether goose's `NO TRANSACTION` was read outside an Up section. It belongs to the next one,
     /// or else to the last.
     has_pending_opt_out: bool,
+    /// The line and the text of a comment such as `-- Rollback`, which no statement may follow.
+    down_marker: Option<(usize, String)>,
     lexer: Lexer,
     hidden_lines: HiddenLineDetector,
     /// The number of the line that is being read.
@@ -106,24 +108,18 @@ pub struct UpSections<R> {
 }
 
 impl<R: Read> UpSections<R> {
-    /// Begins to read UTF-8 text. `name` identifies the script in messages, and `warn` prints a
-    /// warning.
+    /// Begins to read UTF-8 text. `name` identifies the script in messages.
     ///
     /// # Errors
     /// The text that was read ahead is refused. A later [`Refusal`] is the error of a read.
-    pub fn open(
-        source: R,
-        name: &str,
-        read_ahead: ReadAhead,
-        warn: fn(&str),
-    ) -> Result<Self, Refusal> {
+    pub fn open(source: R, name: &str, read_ahead: ReadAhead) -> Result<Self, Refusal> {
         let mut script = Self {
             source: BufReader::with_capacity(Script::HEAD_BYTES, source),
             name: name.to_owned(),
-            warn,
             section: Section::Header,
             up_sections: Vec::new(),
             has_pending_opt_out: false,
+            down_marker: None,
             lexer: Lexer::default(),
             hidden_lines: HiddenLineDetector::default(),
             line: 1,
@@ -156,6 +152,11 @@ impl<R: Read> UpSections<R> {
                 self.name
             )
         })
+    }
+
+    /// The text that was read ahead, and whether that is the whole script.
+    pub fn text_ahead(&mut self) -> (&[u8], bool) {
+        (self.output.make_contiguous(), self.has_ended)
     }
 
     /// The Up sections of a script that has been read to its end.
@@ -211,6 +212,8 @@ impl<R: Read> UpSections<R> {
                     .to_owned(),
             );
         }
+        let may_be_marker =
+            self.is_at_line_start && !is_quoted && !self.hidden_lines.is_in_statement();
         let mut ends_statement = false;
         if let Some(start) = self.find_comment(text) {
             let comment = String::from_utf8_lossy(&text[start..]);
@@ -220,6 +223,15 @@ impl<R: Read> UpSections<R> {
             }
         }
 
+        if self.section == Section::Down {
+            self.down_marker = None;
+        } else if may_be_marker {
+            self.check_down_marker(text)?;
+        } else if let Some(end) = text.windows(2).position(|pair| pair == b"*/")
+            && self.down_marker.is_some()
+        {
+            self.check_down_marker(&text[end + 2..])?;
+        }
         if !self.is_dot_command && self.hidden_lines.finds_in(part) {
             return Err(HiddenLineDetector::REFUSAL.to_owned());
         }
@@ -242,6 +254,27 @@ impl<R: Read> UpSections<R> {
             self.ignores_rest_of_line = false;
         }
         Ok(())
+    }
+
+    /// Takes note of a line between two statements that is a marker, and refuses a statement after one.
+    fn check_down_marker(&mut self, line: &[u8]) -> Result<(), String> {
+        if self.down_marker.is_none() && is_down_marker(line) {
+            let marker = String::from_utf8_lossy(line.trim_ascii_end());
+            self.down_marker = Some((self.line, marker.chars().take(80).collect()));
+        }
+        let Some((marker_line, marker)) = &self.down_marker else { return Ok(()) };
+        let has_statement = if self.is_dot_command {
+            line.starts_with(b".read")
+        } else {
+            statements(&String::from_utf8_lossy(line)).any(|span| !span.is_empty)
+        };
+        if !has_statement {
+            return Ok(());
+        }
+        Err(format!(
+            "this statement follows \"{marker}\" in line {marker_line}, so it seems to revert the migration; remove the \
+             statements below that comment, or remove the comment to run them"
+        ))
     }
 
     /// Advances the lexer over a part of a line, and returns the offset of its `--` comment.
@@ -330,14 +363,6 @@ impl<R: Read> UpSections<R> {
                 ))
             }
             (Annotation::StatementEnd, Section::Up) => Ok(true),
-            (Annotation::PlainDown, Section::Header | Section::Plain | Section::Up)
-            | (Annotation::MisspelledDown, Section::Header | Section::Plain) => {
-                (self.warn)(&format!(
-                    "{}:{}: \"{shown}\" is an ordinary comment here, so the statements below it are run too; if they revert a migration, remove them",
-                    self.name, self.line
-                ));
-                Ok(false)
-            }
             _ => Ok(false),
         }
     }

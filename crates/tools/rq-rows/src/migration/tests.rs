@@ -1,22 +1,16 @@
-//! Which text of a script is run, refused, or warned about.
-
-use std::cell::Cell;
+//! Which text of a script is run or refused.
 
 use super::*;
 
-thread_local! {
-    static WARNINGS: Cell<usize> = const { Cell::new(0) };
-}
-
 fn open<R: Read>(source: R, read_ahead: ReadAhead) -> Result<UpSections<R>, Refusal> {
-    UpSections::open(source, "m.sql", read_ahead, |_| WARNINGS.set(WARNINGS.get() + 1))
+    UpSections::open(source, "m.sql", read_ahead)
 }
 
-/// The text to run, whether the script is a migration file, and the number of warnings.
-fn read(script: &str) -> (String, bool, usize) {
+/// The text to run, and whether the script is a migration file.
+fn read(script: &str) -> (String, bool) {
     let sections = open(script.as_bytes(), ReadAhead::Full).unwrap();
     let is_migration = sections.notice().is_some();
-    (io::read_to_string(sections).unwrap(), is_migration, WARNINGS.take())
+    (io::read_to_string(sections).unwrap(), is_migration)
 }
 
 #[test]
@@ -39,23 +33,51 @@ fn down_sections_become_empty_lines() {
         ("-- migrate:up\n-- migrate: add a table\nA;", ";\n-- migrate: add a table\nA;"),
         ("-- +goose NO TRANSACTION\n-- +goose Up\nA;", "-- +goose NO TRANSACTION\n;\nA;"),
     ] {
-        assert_eq!(read(script), (expected.to_owned(), true, 0), "{script}");
+        assert_eq!(read(script), (expected.to_owned(), true), "{script}");
         assert_eq!(read(expected), (expected.to_owned(), false, 0), "{expected}");
     }
 }
 
 #[test]
 fn other_scripts_are_unchanged() {
-    for (script, warnings) in [
-        ("A '\n-- +goose Up\n-- +goose Down\n-- Down\n';", 0),
-        ("/*\n-- +goose Up\n-- +goose Down\n*/ B;", 0),
-        ("-- migrate:upgrade\nA;\n-- +goose StatementEnd\n-- down the hall\nB; -- down", 0),
-        ("-- Up\nA;\n\n-- Down\nB;", 1),
-        ("-- Up Migration\nA;\n--down migration\nB;", 1),
-        ("-- goose Up\nA;\n-- goose Down\nB;", 1),
+    for script in [
+        "A '\n-- +goose Up\n-- +goose Down\n-- Down\n';",
+        "/*\n-- +goose Up\n-- +goose Down\n*/ B;",
+        "-- migrate:upgrade\nA;\n-- +goose StatementEnd\n-- down the hall\nB; -- down",
+        "A;\n-- Down\n-- DROP TABLE t;\n/* B;\nC; */\n;\n",
+        "BEGIN; A;\n-- ROLLBACK;\nCOMMIT;\n--rollback DROP TABLE t\nB; -- undo\nC;",
+        "CREATE TABLE votes (\n-- down\nagainst);\nB;",
+        "CREATE TRIGGER t INSERT ON a BEGIN SELECT 1;\n-- undo\nDELETE FROM b; END;\nB;",
     ] {
-        assert_eq!(read(script), (script.to_owned(), false, warnings), "{script}");
+        assert_eq!(read(script), (script.to_owned(), false), "{script}");
     }
+}
+
+#[test]
+fn statements_below_a_marker_of_the_reversal_are_refused() {
+    for marker in [
+        "-- Down",
+        "--down migration",
+        "-- goose Down",
+        "  -- ==== ROLLBACK ====\r",
+        "-- Roll back:",
+        "-- downgrade --",
+        "-- //@UNDO",
+        "-- !Downs",
+        "/* Revert */",
+    ] {
+        for below in ["B;", "/* a\n*/ B", "\n-- why\nB;"] {
+            let script = format!("A;\n{marker}\n{below}");
+            let refusal =
+                open(script.as_bytes(), ReadAhead::Full).err().expect(&script).to_string();
+            assert!(refusal.contains(&format!("\"{}\" in line 2", marker.trim())), "{refusal}");
+        }
+    }
+    open("-- +goose Up\nA;\n-- Rollback\nB;".as_bytes(), ReadAhead::Full).err().unwrap();
+    assert_eq!(
+        read("-- +goose Up\nA;\n-- Down\n-- +goose Down\n-- Undo\nB;").0.trim(),
+        ";\nA;\n-- Down\n;"
+    );
 }
 
 #[test]

@@ -240,6 +240,7 @@ impl Comparison {
                 name.eq_ignore_ascii_case(&old.name) && counts.updated + counts.deleted > 0
             });
             let is_comparable = old.obstacle.is_none() && new.obstacle.is_none();
+            let has_changed_rows = has_changed_rows && !self.keeps_vectors(old, new)?;
             if is_comparable && (has_changed_rows || !new.has_columns(&old.columns)) {
                 let lost_rows = damage.lost_rows.get(&old.name).copied().unwrap_or_default();
                 let outcome = self.compare_columns(old, new, lost_rows)?;

@@ -9,6 +9,7 @@ mod file;
 mod lost_values;
 mod merge;
 mod script;
+mod vectors;
 
 use std::{collections::BTreeSet, io, path::Path};
 

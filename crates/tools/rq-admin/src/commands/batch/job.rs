@@ -211,8 +211,13 @@ impl<'a> Job<'a> {
     async fn read_keys(&mut self, sql: &str) -> Result<Vec<Key>, RequestError> {
         let [rows, version] = self.connection.read([sql, SCHEMA_VERSION], QUERY_TIMEOUT).await?;
         if integer(&version)? != self.queries.schema_version {
-            let queries =
-                Box::pin(plan::analyze(&self.connection, self.args, &self.queries.sql)).await?;
+            let queries = Box::pin(plan::analyze(
+                self.context,
+                &mut self.connection,
+                self.args,
+                &self.queries.sql,
+            ))
+            .await?;
             let adopted = if queries.key == self.queries.key {
                 Box::pin(plan::adopt_schema(&self.connection, &queries, &mut self.position)).await
             } else {

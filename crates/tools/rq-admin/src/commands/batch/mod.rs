@@ -19,7 +19,6 @@ mod source;
 
 use std::time::Duration;
 
-use rq_client::Statement;
 use rq_sql::batch::BatchStatement;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -67,9 +66,7 @@ pub fn is_worthwhile(rows: u64, wait: Duration) -> bool {
 }
 
 async fn plan_and_run(context: &Context, args: &Batch, sql: &str) -> Result<JobOutput, Failure> {
-    let mut pragmas = context.pragmas.clone();
-    pragmas.extend(args.fk.then(|| Statement::new("PRAGMA foreign_keys = ON")));
-    let mut connection = Connection::new(context.client()?, pragmas);
+    let mut connection = Connection::new(context.client()?, context.pragmas.clone());
     let plan = Box::pin(prepare(context, args, sql, &mut connection)).await?;
     if context.global.dry_run {
         context.print_unless_quiet(&report::dry_run(&plan))?;
@@ -107,7 +104,7 @@ async fn prepare(
     Box::pin(wait_for_long_write(&connection.client, context.limits().total)).await?;
     let mut retries = Retries::new(Duration::ZERO, args.retries);
     let mut plan = loop {
-        let failure = match Plan::make(connection, args, sql).await {
+        let failure = match Plan::make(context, connection, args, sql).await {
             Ok(plan) => break plan,
             Err(failure) => failure,
         };
@@ -134,10 +131,9 @@ async fn prepare(
     }
     plan.undo_note = Box::pin(undo_space::note(connection, &plan)).await;
     if plan.position.range.is_some() {
-        plan.warnings = plan.foreign_key_warnings();
         // These warnings are only advice, so a failure to find them stops no job.
         let scans = Box::pin(scans::warnings(connection, &plan.queries)).await;
-        plan.warnings.extend(scans.unwrap_or_default());
+        plan.warnings = scans.unwrap_or_default();
     }
     Ok(plan)
 }

@@ -18,12 +18,14 @@ use super::{
     row_ids, scans,
 };
 use crate::{
+    Context,
     cli::Batch,
     commands::{
         history::text::quantity,
         paced::connection::{Connection, RequestError, Rows, integer, unexpected_response},
         restore::objects::definitions,
     },
+    foreign_keys,
 };
 
 pub(super) const SCHEMA_VERSION: &str = "PRAGMA schema_version";
@@ -36,17 +38,19 @@ pub(super) struct Plan {
     pub(super) rows: Option<u64>,
     /// Says that the history has no space for the job.
     pub(super) undo_note: Option<String>,
-    /// Name the foreign keys that are not enforced, and the tables that every batch reads in full.
+    /// Name the tables that every batch reads in full.
     pub(super) warnings: Vec<String>,
 }
 
 impl Plan {
     pub(super) async fn make(
-        connection: &Connection,
+        context: &Context,
+        connection: &mut Connection,
         args: &Batch,
         sql: &str,
     ) -> Result<Self, Failure> {
-        let queries = analyze(connection, args, sql).await?;
+        let queries = analyze(context, connection, args, sql).await?;
+        let connection = &*connection;
         let mut position = match &args.resume {
             Some(text) => Position::decode(text, sql, &queries.key)?,
             None => Position {
@@ -106,22 +110,6 @@ impl Plan {
         format!("This {verb} {rows} of {} in batches, in the order of {key}", statement.table)
     }
 
-    /// Warns of each foreign key that the job can violate, because it is not enforced.
-    pub(super) fn foreign_key_warnings(&self) -> Vec<String> {
-        let Queries { statement, objects, enforces_foreign_keys, .. } = &self.queries;
-        if *enforces_foreign_keys {
-            return Vec::new();
-        }
-        let warning = |(child, parent)| {
-            format!(
-                "the job can leave rows of {child} without their parent in {parent}, because \
-                 foreign keys cascade and are enforced only with --fk. Add that flag if the \
-                 application enforces them"
-            )
-        };
-        batch::affected_foreign_keys(statement, objects).into_iter().map(warning).collect()
-    }
-
     /// How the job differs from the single statement.
     pub(super) fn notes(&self) -> Vec<String> {
         let table = &self.queries.statement.table;
@@ -145,9 +133,10 @@ impl Plan {
     }
 }
 
-/// Reads the schema, and checks that the statement can run in batches.
+/// Reads the schema, decides how foreign keys are enforced, and checks that the statement can run in batches.
 pub(super) async fn analyze(
-    connection: &Connection,
+    context: &Context,
+    connection: &mut Connection,
     args: &Batch,
     sql: &str,
 ) -> Result<Queries, Failure> {
@@ -155,6 +144,8 @@ pub(super) async fn analyze(
     if let Some(parameter) = tokens(sql).find(|token| token.kind == TokenKind::Variable) {
         return Err(refusal(&format!("it has the parameter {}; write its value", parameter.text)));
     }
+    enforce_foreign_keys(context, connection, args, sql).await?;
+
     let name = quote_text(&statement.table);
     let key_columns = format!(
         "SELECT list.name, part.name, part.coll, info.\"notnull\" FROM pragma_index_list({name}) AS list, \
@@ -209,6 +200,20 @@ pub(super) async fn analyze(
         objects,
         enforces_foreign_keys,
     })
+}
+
+async fn enforce_foreign_keys(
+    context: &Context,
+    connection: &mut Connection,
+    args: &Batch,
+    sql: &str,
+) -> Result<(), Failure> {
+    let choice = context.foreign_keys(args.fk)?;
+    let (mut review, _) = foreign_keys::begin_review(&connection.client, choice).await?;
+    review.add(sql);
+    connection.foreign_keys =
+        review.pragma().map_err(|undecided| foreign_keys::refusal(&undecided))?;
+    Ok(())
 }
 
 /// Whether a query plan computes a subquery, view or common table expression of `FROM` whole.

@@ -151,7 +151,8 @@ fn continuation(job: &Job<'_>, position: &Position) -> String {
     for (name, is_set) in [
         ("repeatable", args.repeatable),
         ("as-it-runs", args.as_it_runs),
-        ("fk", args.fk),
+        ("fk", args.fk.choice == Some(true)),
+        ("fk=false", args.fk.choice == Some(false)),
         ("yes", context.consent.yes),
     ] {
         flags.extend(is_set.then(|| format!("--{name}")));

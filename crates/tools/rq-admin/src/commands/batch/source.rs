@@ -62,7 +62,9 @@ fn read(context: &Context, path: &Path) -> Result<String, Failure> {
     }
 
     let mut bytes = Vec::new();
-    let mut script = without_down_sections(context, input)?.reader.take(STATEMENT_BYTES_MAX + 1);
+    let (input, notice) = without_down_sections(input)?;
+    notice.iter().for_each(|notice| context.say_despite_quiet(notice));
+    let mut script = input.reader.take(STATEMENT_BYTES_MAX + 1);
     script.read_to_end(&mut bytes).map_err(|error| invalid(&error.to_string()))?;
     if bytes.len() as u64 > STATEMENT_BYTES_MAX {
         let megabytes = STATEMENT_BYTES_MAX >> 20;

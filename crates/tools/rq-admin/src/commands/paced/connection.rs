@@ -39,6 +39,8 @@ pub(crate) struct Connection {
     failures: usize,
     /// The settings that precede each request.
     pragmas: Vec<Statement>,
+    /// The PRAGMA for foreign keys that follows them.
+    pub(crate) foreign_keys: Option<&'static str>,
     /// The level of reads. Only `strong` is certain to see a write whose outcome is unknown.
     pub(crate) level: Level,
 }
@@ -67,6 +69,7 @@ impl Connection {
             listed_at: Instant::now(),
             failures: 0,
             pragmas,
+            foreign_keys: None,
             level: Level::Strong,
         }
     }
@@ -185,7 +188,7 @@ impl Connection {
             db_timeout: time_limit.into(),
             ..Params::default()
         };
-        let statements = [&self.pragmas[..], &queries].concat();
+        let statements = [&self.settings()[..], &queries].concat();
         let results = self.own_results(self.client.query(&statements, &params).await?)?;
         let tables = results.into_iter().map(rows).collect::<Result<Vec<_>, _>>()?;
         tables.try_into().map_err(|_| unexpected_response().into())
@@ -196,7 +199,7 @@ impl Connection {
         let params =
             Params { transaction: true, raft_index: true, timings: true, ..Params::default() };
         let began = Instant::now();
-        let statements = [self.pragmas.clone(), vec![batch]].concat();
+        let statements = [self.settings(), vec![batch]].concat();
         let mut response =
             self.client.begin(paths::EXECUTE, Effect::Write, &statements, &params).await?;
         let body = response.bytes().await?;
@@ -217,16 +220,21 @@ impl Connection {
         }
     }
 
+    fn settings(&self) -> Vec<Statement> {
+        self.pragmas.iter().cloned().chain(self.foreign_keys.map(Statement::new)).collect()
+    }
+
     /// The results after those of the PRAGMAs, unless a statement has failed.
     fn own_results(&self, received: Received) -> Result<Vec<StatementResult>, RequestError> {
         for result in &received.results {
             if let StatementResult::Error { message, code } = result {
                 let code = code.as_deref().and_then(Code::from_name);
                 let failure = Failure::new(code.map_or(Exit::Sql, of_code), message);
+                let failure = crate::foreign_keys::explain(self.foreign_keys, failure);
                 return Err(RequestError { failure, code });
             }
         }
-        Ok(received.results.into_iter().skip(self.pragmas.len()).collect())
+        Ok(received.results.into_iter().skip(self.settings().len()).collect())
     }
 }
 

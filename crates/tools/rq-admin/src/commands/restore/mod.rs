@@ -11,6 +11,7 @@ pub(crate) mod objects;
 pub mod plan;
 pub mod replace;
 pub(crate) mod replication;
+pub(crate) mod script_review;
 pub(crate) mod source;
 mod staged;
 mod tables;

@@ -13,6 +13,7 @@ use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, unless_stopped},
     progress::{Progress, WithProgress},
+    settings::ForeignKeysFlag,
     status_line::Phase,
     terminal::{Danger, warn},
 };
@@ -24,6 +25,7 @@ use super::{
     identity::ClusterIdentity,
     objects::{count_objects, stores_directories},
     replication::wait_for_replication,
+    script_review,
     source::RestoreSource,
     staged::{self, StagedFile},
     tables,
@@ -40,6 +42,7 @@ use crate::{
     cli::{Boot, RestoreFrom},
     cluster::{Cluster, ClusterRequests as _, wait_for_long_write},
     commands::{archive::tree_restore, rows},
+    foreign_keys,
 };
 
 const UNCERTAIN_REPLACEMENT: &str =
@@ -109,21 +112,25 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
 
 /// `load`.
 #[crate::boxed(?Send)]
-pub async fn load(context: &Context, path: &Location) -> Result<(), Failure> {
+pub async fn load(context: &Context, path: &Location, fk: ForeignKeysFlag) -> Result<(), Failure> {
     if rows::is_rows(path) {
         let message =
             format!("{path} contains rows: choose a table for them {}", context.import_syntax());
         return Err(Failure::new(Exit::Usage, message));
     }
-    let source = BackupInput::open(context, &context.locate(path)).await?;
+    let location = context.locate(path);
+    let source = BackupInput::open(context, &location).await?;
     let client = context.client()?;
     match source.kind {
         Kind::Sql => {
-            let source = without_down_sections(context, source)?;
+            let (source, notice) = without_down_sections(source)?;
+            notice.iter().for_each(|notice| context.say_despite_quiet(notice));
             interruption::check()?;
             client.prefer_ready_host().await;
-            let danger = context.production.clone().map(Danger::Severe);
-            run_script(context, &client, source, danger.as_ref()).await?;
+            let choice = context.foreign_keys(fk)?;
+            let (source, pragma) =
+                script_review::review(context, &client, (source, &location), choice).await?;
+            run_script(context, &client, source, pragma).await?;
             context.print_undo_hint();
             Ok(())
         }
@@ -392,26 +399,27 @@ async fn report_replaced(
     }
 }
 
-/// Runs a SQL script.
+/// Runs a SQL script, which begins with this `pragma` for foreign keys.
 async fn run_script(
     context: &Context,
     client: &Client,
     source: BackupInput,
-    danger: Option<&Danger>,
+    pragma: Option<&str>,
 ) -> Result<(), Failure> {
     let name = source.name.clone();
+    let danger = context.production.clone().map(Danger::Severe);
     let mut change = format!("This runs {} on {}", source.described(), client.preferred_host());
     if context.global.dry_run {
-        let rehearsal = context.command(&[
-            "rehearse",
-            if name == "standard input" { "-" } else { &name },
-            "--strict",
-        ]);
+        let rehearsal =
+            context.command(&["rehearse", if name == "standard input" { "-" } else { &name }]);
         change += &format!(
             "\nThis dry run has run none of the statements. To try them on a copy: {rehearsal}"
         );
     }
-    if !context.agree_connected(&change, danger, &[format!("POST {}", paths::LOAD)]).await? {
+    if !context
+        .agree_connected(&change, danger.as_ref(), &[format!("POST {}", paths::LOAD)])
+        .await?
+    {
         return Ok(());
     }
     interruption::set_remainder(
@@ -427,10 +435,10 @@ async fn run_script(
     sent.map_err(|mut failure| {
         if is_dump && sqlite_messages::is_name_taken(&failure.message) {
             failure.message.push_str("\nTo replace the current data with this dump, use rqctl restore run");
-        } else if sqlite_messages::is_missing_parent(&failure.message) {
+        } else if pragma.is_none() && sqlite_messages::is_missing_parent(&failure.message) {
             failure.message.push_str("\nTo load rows without checking their foreign keys, begin the script with PRAGMA foreign_keys=OFF;");
         }
-        failure
+        foreign_keys::explain(pragma, failure)
     })?;
     report_script(context, client, &name).await
 }

@@ -51,7 +51,7 @@ use self::{
     table::Table,
 };
 use super::restore::replication::wait_for_replication;
-use crate::{Context, Location, backup::spool, cli};
+use crate::{Context, Location, backup::spool, cli, foreign_keys::begin_review};
 
 /// How many bytes are read to detect a file's format.
 const HEAD_BYTES: u64 = 64 << 10;
@@ -102,7 +102,8 @@ pub async fn load(
     let (name, is_new, blank, mark) =
         (table.name.clone(), table.is_new, checked.blank, checked.mark);
     let is_view = table.is_view;
-    let mut sender = Sender::new(&client, &job, rejects);
+    let (review, _) = begin_review(&client, context.foreign_keys(rows.fk)?).await?;
+    let mut sender = Sender::new(&client, &job, rejects, review);
     // An existing table's notes follow the result, or precede the error.
     let later = if is_new { String::new() } else { preview::listed(&notes) };
     interruption::set_remainder("some rows may have been inserted");

@@ -1,5 +1,7 @@
 //! Inserts the rows of a file in batches of bounded size, and tracks which were applied.
 
+mod references;
+
 use std::{
     fs::File,
     pin::{Pin, pin},
@@ -14,6 +16,7 @@ use rq_api::{
 };
 use rq_client::{Client, Statement, Value};
 use rq_rows::FileError;
+use rq_sql::foreign_keys::Review;
 use rq_terminal::{
     failure::{Exit, Failure, of_code},
     results::first_rows,
@@ -31,6 +34,7 @@ use super::{
     table::Table,
     walk::{Record, Walk},
 };
+use crate::foreign_keys::{advice, explain};
 
 /// The maximum size of a batch, unless a single row is larger.
 const BATCH_BYTES_MAX: usize = 2 << 20;
@@ -59,6 +63,16 @@ struct Batch {
     bytes: usize,
 }
 
+impl Batch {
+    /// The first and the last line.
+    fn lines(&self) -> (usize, usize) {
+        self.rows
+            .first()
+            .zip(self.rows.last())
+            .map_or((0, 0), |(first, last)| (first.line, last.line))
+    }
+}
+
 /// A row in a batch.
 struct PendingRow {
     line: usize,
@@ -82,6 +96,11 @@ pub(super) struct Sender<'a> {
     client: &'a Client,
     job: &'a Job,
     rejects: Option<Rejects>,
+    review: Review,
+    /// The PRAGMA for foreign keys that preceded the last batch.
+    pragma: Option<&'static str>,
+    /// The name of the table, if its rows must have parents in that same table.
+    self_referencing: Option<String>,
     /// The header line for the rejects file.
     header: String,
     /// How many of the file's rows are in the table so far.
@@ -99,11 +118,19 @@ pub(super) struct Sender<'a> {
 }
 
 impl<'a> Sender<'a> {
-    pub(super) fn new(client: &'a Client, job: &'a Job, rejects: Option<Rejects>) -> Self {
+    pub(super) fn new(
+        client: &'a Client,
+        job: &'a Job,
+        rejects: Option<Rejects>,
+        review: Review,
+    ) -> Self {
         Self {
             client,
             job,
             rejects,
+            review,
+            pragma: None,
+            self_referencing: None,
             header: String::new(),
             done: 0,
             skipped: 0,
@@ -123,6 +150,8 @@ impl<'a> Sender<'a> {
     ) -> Result<(), Failure> {
         let (sender, mut batches) = mpsc::channel(1);
         self.header.clone_from(&checked.header);
+        let name = &checked.table.name;
+        self.self_referencing = self.review.enforces_self_reference(name).then(|| name.clone());
         let job = self.job.clone();
         thread::spawn(move || read(&job, &file, &checked, &sender));
         while self.ending.is_none() {
@@ -132,7 +161,12 @@ impl<'a> Sender<'a> {
             };
             match batch {
                 None => return Ok(()),
-                Some(Ok(batch)) => self.send(batch, &mut stop).await?,
+                Some(Ok(mut batch)) => {
+                    let results = self.insert(&mut batch, &mut batches, &mut stop).await;
+                    results
+                        .and_then(|results| self.record(batch, results))
+                        .map_err(|failure| explain(self.pragma, failure))?;
+                }
                 Some(Err(wrong)) => {
                     return Err(self.ended(Exit::Invalid, &format!("{}:{wrong}", self.job.name)));
                 }
@@ -166,20 +200,10 @@ impl<'a> Sender<'a> {
         Failure::new(exit, message)
     }
 
-    /// Sends a batch: as one transaction or, with `--rejects`, as independent statements.
-    async fn send(&mut self, mut batch: Batch, stop: &mut Stop<'_>) -> Result<(), Failure> {
-        let lines = batch
-            .rows
-            .first()
-            .zip(batch.rows.last())
-            .map_or((0, 0), |(first, last)| (first.line, last.line));
-        let results = if batch.statements.is_empty() {
-            Vec::new()
-        } else {
-            batch.statements.splice(..0, self.job.pragmas.iter().cloned());
-            self.execute(&batch.statements, lines, stop).await?.results
-        };
-        let mut results = results.into_iter().skip(self.job.pragmas.len());
+    /// Counts the rows of a batch that was sent, and records the rejected ones.
+    fn record(&mut self, batch: Batch, results: Vec<StatementResult>) -> Result<(), Failure> {
+        let lines = batch.lines();
+        let mut results = results.into_iter();
         let (mut done, mut unwritten) = (0, None);
         for PendingRow { line, text, refusal } in batch.rows {
             let place = format!("{}:{line}", self.job.name);
@@ -213,7 +237,8 @@ impl<'a> Sender<'a> {
             };
             self.refused += 1;
             if self.refused <= REPORTED_REJECTS_MAX && !self.job.is_quiet {
-                terminal::say(&format!("{place}: {reason}"));
+                let advice = advice(self.pragma, &reason).map(|advice| format!(". {advice}"));
+                terminal::say(&format!("{place}: {reason}{}", advice.unwrap_or_default()));
             }
             // Continue after a write error: the results for the rest of the batch must still be counted.
             if unwritten.is_none() {
@@ -228,7 +253,8 @@ impl<'a> Sender<'a> {
         unwritten.map_or(Ok(()), |failure| Err(self.ended(failure.exit, &failure.message)))
     }
 
-    /// Sends statements, and retries if no node accepted them. A stop waits for the batch in flight.
+    /// Sends statements as one transaction or, with `--rejects`, independently. Retries if no node accepted them. A stop
+    /// waits for the batch in flight.
     async fn execute(
         &mut self,
         statements: &[Statement],

@@ -16,7 +16,7 @@ pub(super) struct Finding {
     pub(super) summary: String,
     /// The values of `--allow-loss` that accept the finding, the narrowest first.
     pub(super) names: Vec<String>,
-    /// Whether the finding fails a rehearsal even without `--strict`.
+    /// Whether the finding fails a rehearsal even with `--strict=false`.
     pub(super) is_loss_of_rows: bool,
 }
 

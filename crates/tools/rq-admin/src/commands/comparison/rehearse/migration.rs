@@ -158,7 +158,7 @@ impl Migration {
         match self {
             Self::Scripts(scripts) => {
                 for script in scripts {
-                    script.load(context, &node.client).await?;
+                    script.load(context, &node.client, setup.fk).await?;
                 }
                 Ok(())
             }

@@ -141,6 +141,7 @@ pub(super) async fn run(
         ("RQ_USER", user),
         ("RQ_PASSWORD", password),
     ]);
+    command.envs(setup.fk.map(|fk| ("RQ_FK", fk.to_string())));
     command.env(CACHE_VARIABLE, configuration.path().join("mount"));
     command.envs(open_marker.map(|path| (OPEN_MARKER_VARIABLE, path)));
     if context.global.output != Format::Table {

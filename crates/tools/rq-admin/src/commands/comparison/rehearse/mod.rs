@@ -93,7 +93,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     drop(node);
     let mut tool_run = None;
     if let Some(scripts) = scripts_of_tool {
-        let running = ToolRun::run(context, scripts, start_copy().await?, before.clone());
+        let running = ToolRun::run(context, scripts, start_copy().await?, before.clone(), setup.fk);
         tool_run = Some(Box::pin(running).await?);
     }
     let (report, result) =

@@ -76,10 +76,9 @@ impl PipedScript {
     fn expand(&mut self, path: &Path, depth: usize, sql: &mut impl Write) -> io::Result<()> {
         let mut splitter = Splitter::new();
         let name = if depth == 0 { STANDARD_INPUT.into() } else { path.to_string_lossy() };
-        // As in the shell, a Down section ends with its file. The warnings come when the script runs.
-        let source =
-            UpSections::open(Script::open(File::open(path)?)?, &name, ReadAhead::Full, |_| {})
-                .map_err(|refusal| io::Error::new(io::ErrorKind::InvalidData, refusal))?;
+        // As in the shell, a Down section ends with its file.
+        let source = UpSections::open(Script::open(File::open(path)?)?, &name, ReadAhead::Full)
+            .map_err(|refusal| io::Error::new(io::ErrorKind::InvalidData, refusal))?;
         self.notices.extend(source.notice());
         for bytes in BufReader::new(source).split(b'\n') {
             let mut bytes = bytes?;

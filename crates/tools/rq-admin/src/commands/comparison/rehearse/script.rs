@@ -14,10 +14,7 @@ use std::{
 use rq_client::{Client, Request};
 use rq_rows::migration::{ReadAhead, Refusal, UpSection, UpSections};
 use rq_sql::split::statements;
-use rq_terminal::{
-    failure::{Exit, Failure},
-    terminal::warn,
-};
+use rq_terminal::failure::{Exit, Failure};
 use serde_json::{Value, json};
 
 use crate::{
@@ -29,7 +26,8 @@ use crate::{
         leftovers::ScratchDirectory,
         spool::in_thread,
     },
-    commands::restore::replace::send_script,
+    commands::restore::{replace::send_script, script_review},
+    foreign_keys,
 };
 
 /// The endpoint of libSQL's sessions.
@@ -51,7 +49,7 @@ impl SavedScript {
         let mut file = File::create(script.path()).map_err(|error| scratch_error(&error))?;
         let saving = in_thread(move |_| {
             let mut source =
-                UpSections::open(reader, &name, ReadAhead::Full, warn).map_err(io::Error::other)?;
+                UpSections::open(reader, &name, ReadAhead::Full).map_err(io::Error::other)?;
             io::copy(&mut source, &mut file)?;
             Ok::<_, io::Error>((source.notice(), source.into_sections()))
         });
@@ -79,11 +77,21 @@ impl SavedScript {
         self.directory.path().join("sql")
     }
 
-    /// Runs the script as `load` would.
-    pub(super) async fn load(&self, context: &Context, client: &Client) -> Result<(), Failure> {
-        let input =
-            BackupInput::examine(&self.path().as_path().into(), None, || context.identities())?;
-        send_script(context, client, BackupInput { name: self.name.clone(), ..input }, None).await
+    /// Runs the script as `load` would, with this choice for foreign keys.
+    pub(super) async fn load(
+        &self,
+        context: &Context,
+        client: &Client,
+        fk: Option<bool>,
+    ) -> Result<(), Failure> {
+        let location = self.path().as_path().into();
+        let input = BackupInput::examine(&location, None, || context.identities())?;
+        let input = BackupInput { name: self.name.clone(), ..input };
+        let (input, pragma) =
+            script_review::review(context, client, (input, &location), fk).await?;
+        send_script(context, client, input, None)
+            .await
+            .map_err(|failure| foreign_keys::explain(pragma, failure))
     }
 
     /// Runs the script as its migration tool would, or else as `load` would.
@@ -94,9 +102,10 @@ impl SavedScript {
         &self,
         context: &Context,
         client: &Client,
+        fk: Option<bool>,
     ) -> Result<(), Failure> {
         if !self.is_file_of_tool() {
-            return self.load(context, client).await;
+            return self.load(context, client, fk).await;
         }
         let bytes = fs::read(self.path()).map_err(|error| scratch_error(&error))?;
         let text = String::from_utf8_lossy(&bytes);

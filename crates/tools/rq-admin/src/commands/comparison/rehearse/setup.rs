@@ -1,5 +1,7 @@
 //! Reads the settings of the real cluster that affect a migration or its undo.
 
+use std::path::Path;
+
 use rq_api::status::Release;
 use rq_client::Client;
 use rq_terminal::{
@@ -42,6 +44,8 @@ impl Reach {
 pub(super) struct ClusterSetup {
     /// The flags of `rqd` that decide what a migration does.
     pub(super) flags: Vec<String>,
+    /// Whether rq's tools enforce foreign keys, if the flag or the profile says so.
+    pub(super) fk: Option<bool>,
     /// The release whose apply rules the cluster has, if that is an earlier one.
     pub(super) compatible_release: Option<Release>,
     pub(super) conditions: ClusterConditions,
@@ -61,17 +65,16 @@ pub(super) struct ClusterSetup {
 impl ClusterSetup {
     pub(super) async fn query(context: &Context, args: &Rehearse) -> Result<Self, Failure> {
         let client = context.client()?;
-        let mut setup = Self { reach: Reach::of(args), ..Self::default() };
+        let mut setup =
+            Self { reach: Reach::of(args), fk: context.foreign_keys(args.fk)?, ..Self::default() };
         setup
             .flags
             .extend(args.extensions_path.iter().map(|paths| format!("-extensions-path={paths}")));
         client.hosts().iter().for_each(|host| setup.add_address(&host.to_string()));
         let cluster = match survey(&client).await {
             Err(failure) if failure.exit == Exit::Unreachable && args.from.is_some() => {
-                warn(
-                    "no cluster is reachable, so the copy has the default limits, and enforces foreign keys only with --fk",
-                );
-                setup.flags.push(format!("-fk={}", args.fk));
+                warn("no cluster is reachable, so the copy has the default limits, and no -fk");
+                setup.flags.push(foreign_keys_flag(args, false));
                 return Ok(setup);
             }
             cluster => cluster?,
@@ -81,10 +84,9 @@ impl ClusterSetup {
             Some(state) => state.document.clone(),
             None => json!(client.status().await?),
         };
-        setup.flags.push(format!(
-            "-fk={}",
-            args.fk || status["store"]["db_conf"]["fk_constraints"] == true
-        ));
+        setup
+            .flags
+            .push(foreign_keys_flag(args, status["store"]["db_conf"]["fk_constraints"] == true));
         let voters = cluster.members.iter().filter(|member| member.node.is_voter);
         let voter_states = voters.filter_map(|member| member.state.as_ref().ok());
         let smallest_memory = voter_states.filter_map(|state| memory_of(&state.document)).min();
@@ -152,6 +154,15 @@ impl ClusterSetup {
         self.addresses
             .extend(authority.filter(|authority| !authority.is_empty()).map(str::to_owned));
     }
+}
+
+/// The copy's `-fk`, which is that of the cluster. But `--fk` can reach a program other than rq's own only this way.
+fn foreign_keys_flag(args: &Rehearse, cluster_enforces: bool) -> String {
+    let is_own =
+        |program: &String| ["rqctl", "rqsh"].iter().any(|name| Path::new(program).ends_with(name));
+    let is_other_program = args.command.first().is_some_and(|program| !is_own(program));
+    let choice = if is_other_program { args.fk.choice } else { None };
+    format!("-fk={}", choice.unwrap_or(cluster_enforces))
 }
 
 fn memory_of(status: &Value) -> Option<u64> {

@@ -18,10 +18,10 @@ use crate::{
 };
 
 /// The line that follows the findings of this run.
-pub(super) const EXPLANATION: &str = "Unlike rqctl load, a migration tool enforces foreign keys, \
+pub(super) const EXPLANATION: &str = "A migration tool always enforces foreign keys, \
     and PRAGMA foreign_keys has no effect there, with or without the tool's transaction. To turn them \
     off, end the tool's URL with /foreign-keys/off/, and rehearse the tool itself with the URL \
-    {url}/foreign-keys/off/: rqctl rehearse --strict -- COMMAND";
+    {url}/foreign-keys/off/: rqctl rehearse -- COMMAND";
 
 /// The result of the second run.
 pub(super) enum ToolRun {
@@ -40,9 +40,10 @@ impl ToolRun {
         scripts: &[SavedScript],
         node: TemporaryNode,
         before: PathBuf,
+        fk: Option<bool>,
     ) -> Result<Self, Failure> {
         for script in scripts {
-            let running = Box::pin(script.run_as_tool(context, &node.client));
+            let running = Box::pin(script.run_as_tool(context, &node.client, fk));
             match running.await {
                 Err(failure) if failure.exit == Exit::Sql => {
                     return Ok(Self::Failed {
@@ -63,7 +64,7 @@ impl ToolRun {
         Ok(Self::Finished(Box::new(compared.map_err(|error| report::failure(&error))?)))
     }
 
-    /// The findings that the first run lacks. They fail a rehearsal only with `--strict`, because
+    /// The findings that the first run lacks. They do not fail a rehearsal with `--strict=false`, because
     /// the user may apply the file with `load`.
     pub(super) fn additional_findings(&self, known: &[Finding]) -> Vec<Finding> {
         let mut findings = match self {

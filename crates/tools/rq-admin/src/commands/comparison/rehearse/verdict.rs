@@ -195,7 +195,7 @@ impl Rehearsal {
             return Err(Failure::new(Exit::Invalid, message));
         }
         let mut verdict = if !open.is_empty() {
-            format!("the migration {summary}, so it would fail with --strict")
+            format!("the migration {summary}, and passes only because of --strict=false")
         } else if findings.is_empty() && !args.command.is_empty() && self.difference.is_empty() {
             // A tool may exit with 0 after it has given up, as at a question about data loss.
             format!("{NOT_CHANGED}. To fail in this case, add --expect-change")

@@ -1,0 +1,246 @@
+//! Enforces foreign keys: has each write reviewed, and sends the PRAGMA that the review asks for.
+
+use std::time::{Duration, Instant};
+
+use rq_admin::foreign_keys::{begin_review, drop_refusal, refusal, schema_version};
+use rq_client::Statement;
+use rq_sql::{
+    classify::{Kind, begins_with, kind, pragma_assignment},
+    foreign_keys::{ENFORCE, ENFORCE_EXCEPT_DROP, Review},
+    literal::quote_text,
+};
+use rq_terminal::failure::Failure;
+
+use crate::{
+    catalog,
+    script::{Item, ItemKind, ScriptParser},
+    session::ScriptKnowledge,
+    shell::Shell,
+    sql::{self, StatementEffect},
+};
+
+/// For how long inserts, and the statements of a file, rely on the schema without checking its version.
+const AGE_MAX: Duration = Duration::from_secs(1);
+
+/// The commands after which the rest of a script cannot be predicted.
+const UNPREDICTABLE: [&str; 8] =
+    ["boot", "connect", "exit", "load", "read", "restore", "shell", "undo"];
+
+impl Shell {
+    /// Whether to enforce foreign keys, if the user's PRAGMA, the flag or the profile says so.
+    pub(crate) fn foreign_keys_choice(&self) -> Option<bool> {
+        let pragma = self.session.pragmas.get("foreign_keys");
+        let value = pragma.and_then(|pragma| pragma_assignment(&pragma.sql));
+        value.map(|(_, value)| rq_admin::foreign_keys::is_true(&value)).or(self.access.settings.fk)
+    }
+
+    /// Returns the review, with a schema that is recent enough for these statements. Returns `None` if they need none.
+    ///
+    /// # Errors
+    /// The schema cannot be read.
+    pub(crate) fn review_for(&mut self, texts: &[&str]) -> Result<Option<&mut Review>, Failure> {
+        let choice = self.access.settings.fk;
+        let is_decided = self.session.pragmas.contains_key("foreign_keys");
+        // Scripts for rqlite's shell keep their effect.
+        let is_exempt = self.options.is_read_only || self.invocation.is_rqlite && choice.is_none();
+        if is_decided || is_exempt || !texts.iter().any(|text| needs_review(text)) {
+            return Ok(None);
+        }
+
+        let is_typed = self.is_typed();
+        let (state, client) = (&mut self.session.foreign_keys, self.connection.client());
+        let is_routine = state.script != ScriptKnowledge::Unknown
+            || texts.iter().all(|text| begins_with(text, &["insert", "create"]));
+        let is_recent = state.checked_at.is_some_and(|time| time.elapsed() < AGE_MAX);
+        if state.is_stale || state.review.is_none() || is_typed || !(is_routine && is_recent) {
+            let is_outdated = state.is_stale
+                || state.review.is_none()
+                || state.version.is_some()
+                    && state.version != self.connection.wait(schema_version(client))?;
+            if is_outdated {
+                let (review, version) = self.connection.wait(begin_review(client, choice))?;
+                state.review = Some(match state.review.take() {
+                    Some(earlier) => review.continuing(earlier),
+                    None => review,
+                });
+                state.version = version;
+                state.is_stale = false;
+            }
+            state.checked_at = Some(Instant::now());
+        }
+
+        let Some(review) = &mut state.review else { return Ok(None) };
+        review.begin_request();
+        self.session.pragmas.values().for_each(|pragma| review.add(&pragma.sql));
+        if is_typed {
+            review.allow_dump(false);
+        }
+        Ok(Some(review))
+    }
+
+    /// Returns the PRAGMAs that must precede the statements of a request.
+    ///
+    /// # Errors
+    /// A statement could cascade, and nothing has decided whether it should.
+    pub(crate) fn settings_for(
+        &mut self,
+        statements: &[Statement],
+        is_transaction: bool,
+    ) -> Result<Vec<Statement>, Failure> {
+        let texts = texts_of(statements);
+        let mut pragma = Ok(None);
+        if let Some(review) = self.review_for(&texts)? {
+            texts.iter().for_each(|text| review.add(text));
+            pragma = review.pragma();
+
+            // The review has followed the statements, but they may fail. A dump must not read the schema for each table.
+            let is_dump = review.is_dump();
+            let is_uncertain = |text: &&str| {
+                sql::changes_schema(text) && !(is_dump && begins_with(text, &["create"]))
+            };
+            self.session.foreign_keys.is_stale = texts.iter().any(is_uncertain);
+        }
+
+        // A drop that is sent alone needs no exception: it runs without enforcement.
+        let mut pragma = pragma.map_err(|undecided| refusal(&undecided))?;
+        pragma.take_if(|pragma| *pragma == ENFORCE_EXCEPT_DROP && !is_transaction);
+        self.session.foreign_keys.pragma = pragma;
+        Ok(pragma
+            .map(Statement::new)
+            .into_iter()
+            .chain(self.session.pragmas.values().cloned())
+            .collect())
+    }
+
+    /// The PRAGMA with which a transaction on the server must begin.
+    ///
+    /// # Errors
+    /// The user pressed Ctrl-C.
+    pub(crate) fn session_pragma(&mut self) -> Result<Option<&'static str>, Failure> {
+        let is_dump = self.session.foreign_keys.script == ScriptKnowledge::Dump;
+        let is_off = self.access.settings.fk == Some(false);
+        match self.review_for(&["BEGIN"]) {
+            Ok(_) if is_dump && !is_off => Ok(None),
+            Ok(review) => Ok(review.and_then(|review| review.session_pragma())),
+            Err(failure) if failure.exit.is_signal() => Err(failure),
+            // If the transaction can begin all the same, it must not run unchecked.
+            Err(_) => Ok((!is_off).then_some(ENFORCE_EXCEPT_DROP)),
+        }
+    }
+
+    /// Reviews the next statements of the transaction on the server.
+    ///
+    /// # Errors
+    /// A statement could cascade, and nothing has decided whether it should.
+    pub(crate) fn review_live(&mut self, statements: &[Statement]) -> Result<(), Failure> {
+        let session_pragma = self.session.foreign_keys.session_pragma;
+        self.session.foreign_keys.pragma = session_pragma;
+        if !matches!(session_pragma, Some(ENFORCE | ENFORCE_EXCEPT_DROP)) {
+            return Ok(());
+        }
+        let texts = texts_of(statements);
+        let Some(mut review) = self.review_for(&texts)?.cloned() else { return Ok(()) };
+
+        review.allow_dump(false);
+        review.add("BEGIN");
+        let count = self.session.live().map_or(0, |live| live.affected.len());
+        let earlier = self.session.transaction.iter().flat_map(|open| &open.statements).take(count);
+        let earlier = earlier.map(|it| it.sql.as_str()).filter(|text| Review::affects_later(text));
+        earlier.chain(texts).for_each(|text| review.add(text));
+        match review.pragma().map_err(|undecided| refusal(&undecided))? {
+            Some(ENFORCE_EXCEPT_DROP) if session_pragma == Some(ENFORCE) => Err(drop_refusal()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether the running script is a dump that has created this table, and has no PRAGMA of its own.
+    pub(crate) fn is_table_of_dump(&self, table: &str) -> bool {
+        let review = self.session.foreign_keys.review.as_ref();
+        !self.is_typed()
+            && !self.session.pragmas.contains_key("foreign_keys")
+            && review.is_some_and(|review| review.is_table_of_dump(table))
+    }
+
+    /// Defers the foreign keys of the transaction on the server, if the rows of a table refer to each other.
+    ///
+    /// # Errors
+    /// The transaction is aborted.
+    pub(crate) fn allow_later_parents(&mut self, table: &str) -> Result<(), Failure> {
+        let name = quote_text(table);
+        let query = format!(
+            "SELECT 1 FROM pragma_foreign_key_list({name}) WHERE \"table\" = {name} COLLATE NOCASE"
+        );
+        if !self.look_up_live(Statement::new(query))?.rows.is_empty() {
+            self.look_up_live(Statement::new("PRAGMA defer_foreign_keys = ON"))?;
+        }
+        Ok(())
+    }
+
+    /// Begins a script. If its start is known, with whether that is all of it, reviews that before anything runs.
+    ///
+    /// # Errors
+    /// A statement could cascade, and nothing has decided whether it should.
+    pub(crate) fn review_script(&mut self, known: Option<(&[u8], bool)>) -> Result<(), Failure> {
+        let state = &mut self.session.foreign_keys;
+        state.review.iter_mut().for_each(|review| review.allow_dump(true));
+        state.script =
+            if known.is_some() { ScriptKnowledge::Known } else { ScriptKnowledge::Unknown };
+        let Some((text, is_whole)) = known else { return Ok(()) };
+        // The statements of an open transaction may change what this script does.
+        if self.session.transaction.as_ref().is_some_and(|open| !open.statements.is_empty()) {
+            return Ok(());
+        }
+
+        let mut parser = ScriptParser::new(self.invocation.is_rqlite);
+        let mut items: Vec<_> =
+            String::from_utf8_lossy(text).lines().flat_map(|line| parser.push(line)).collect();
+        items.extend(if is_whole { parser.finish() } else { None });
+        let end = items.iter().position(ends_prediction);
+        let statements = items[..end.unwrap_or(items.len())]
+            .iter()
+            .filter(|item| item.kind == ItemKind::Statement);
+        let texts: Vec<_> = statements.map(|item| item.text.as_str()).collect();
+
+        // If the schema cannot be read, the first write reports that.
+        let Ok(Some(review)) = self.review_for(&texts) else { return Ok(()) };
+        let mut whole = review.clone();
+        texts.iter().for_each(|text| whole.add(text));
+        review.allow_dump(whole.is_dump());
+        if whole.is_dump() && is_whole && end.is_none() && !items.iter().any(is_import) {
+            self.session.foreign_keys.script = ScriptKnowledge::Dump;
+        }
+        match whole.pragma() {
+            Err(undecided) if self.options.stops_on_error => {
+                let Failure { exit, message } = refusal(&undecided);
+                Err(Failure::new(exit, format!("{message}. Nothing in this script was run")))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn texts_of(statements: &[Statement]) -> Vec<&str> {
+    statements.iter().map(|statement| statement.sql.as_str()).collect()
+}
+
+/// Whether a statement writes, or asks whether foreign keys are enforced.
+fn needs_review(text: &str) -> bool {
+    sql::effect(text) == StatementEffect::Writes
+        || matches!(kind(text), Kind::Pragma { name, has_argument: false, .. } if name.eq_ignore_ascii_case("foreign_keys"))
+}
+
+fn is_command(item: &Item, name: &str) -> bool {
+    let typed = item.text.split_whitespace().next().unwrap_or_default();
+    item.kind == ItemKind::Command && catalog::means(typed, name)
+}
+
+/// An import may fill a table that the script has not created.
+fn is_import(item: &Item) -> bool {
+    is_command(item, "import")
+}
+
+/// Whether the items after this one cannot be reviewed in advance, or need no review.
+fn ends_prediction(item: &Item) -> bool {
+    UNPREDICTABLE.iter().any(|name| is_command(item, name))
+        || sql::setting(&item.text) == Some("foreign_keys")
+}
