@@ -90,7 +90,7 @@ fn the_change_is_rehearsed_listed_and_undone() {
         desk.expect("rqctl rehearse migration.sql", code, text);
     };
     rehearse("TEXT DEFAULT 'none'", 0, "'none'");
-    rehearse("TEXT COLLATE NOCASE", 0, "changed code TEXT to code TEXT COLLATE NOCASE");
+    rehearse("TEXT COLLATE NOCASE", 8, "changed code TEXT to code TEXT COLLATE NOCASE");
     rehearse("TEXT NOT NULL", 3, "existing rows do not fit");
     assert_eq!(node.value(CODES), "'007',NULL");
 
