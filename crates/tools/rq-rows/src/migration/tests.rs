@@ -34,7 +34,7 @@ fn down_sections_become_empty_lines() {
         ("-- +goose NO TRANSACTION\n-- +goose Up\nA;", "-- +goose NO TRANSACTION\n;\nA;"),
     ] {
         assert_eq!(read(script), (expected.to_owned(), true), "{script}");
-        assert_eq!(read(expected), (expected.to_owned(), false, 0), "{expected}");
+        assert_eq!(read(expected), (expected.to_owned(), false), "{expected}");
     }
 }
 
