@@ -205,7 +205,7 @@ impl Story {
                 };
                 let document = serde_json::json!({ "mux": { STATUS_KEY: node.broken_links() } });
                 state = Ok(MemberStatus {
-                    is_ready: node.is_ready(),
+                    is_operational: node.is_operational(),
                     document,
                     ..MemberStatus::default()
                 });
