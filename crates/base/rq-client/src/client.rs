@@ -62,6 +62,8 @@ pub struct Client {
     pub(crate) recipient: Option<Arc<Recipient>>,
     /// The IDs that [`Client::take_write_ids`] has not returned yet.
     pub(crate) write_ids: Option<Arc<Mutex<Vec<String>>>>,
+    /// The hosts that are known to speak plain HTTP, and not TLS.
+    pub(crate) plain_hosts: Arc<Mutex<Vec<Host>>>,
     /// See [`Client::unsupported_release`].
     pub(crate) unsupported_release: Arc<OnceLock<Release>>,
 }
@@ -128,6 +130,7 @@ impl Client {
             relaying_cluster,
             recipient: None,
             write_ids: None,
+            plain_hosts: Arc::default(),
             unsupported_release: Arc::default(),
         })
     }
@@ -158,6 +161,7 @@ impl Client {
             trace: self.trace,
             headers: self.headers.clone(),
             write_ids: self.write_ids.clone(),
+            plain_hosts: Arc::clone(&self.plain_hosts),
             unsupported_release: Arc::clone(&self.unsupported_release),
             server_timeout: self.server_timeout,
             ..client

@@ -6,7 +6,7 @@ use std::env;
 use reqwest::header::CONTENT_TYPE;
 use rq_api::error::read_header;
 
-use crate::{Client, Effect, Error, Host, response::refusal};
+use crate::{Client, Effect, Error, Host, exchange::needs_scheme_check, response::refusal};
 
 /// A host's address and the headers for requests to it. The headers contain the password, so never log them.
 #[derive(Clone)]
@@ -20,11 +20,15 @@ pub struct Direct {
 
 impl Client {
     /// Returns what is needed to reach a host over plain TCP; `None` if it requires TLS or a proxy.
+    /// With credentials, a host beyond loopback must first have responded to this client.
     ///
     /// # Errors
     /// The credentials cannot be sent.
     pub fn direct(&self, host: &Host) -> Result<Option<Direct>, Error> {
-        if host.is_https() || (is_proxied() && !host.is_loopback()) {
+        if host.is_https()
+            || needs_scheme_check(self, host)
+            || (is_proxied() && !host.is_loopback())
+        {
             return Ok(None);
         }
         let credentials = self.options.credentials.as_ref();

@@ -1,19 +1,21 @@
 //! Sends one request to one host, exactly once, with an idle timeout, and follows redirects.
 
-use std::{error::Error as StdError, io};
+use std::{error::Error as StdError, io, sync::Arc};
 
 use reqwest::{
-    Url,
+    StatusCode, Url,
     header::{CONTENT_TYPE, EXPECT, LOCATION},
 };
 use rq_api::{headers, paths};
+use rq_sync::lock;
 use rustls::{AlertDescription, CertificateError, Error as TlsError};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{
-    Effect, Error, Host, Request, Response, Upload,
+    Effect, Error, Host, Options, Request, Response, Upload,
     client::Client,
     error::{UntrustedCertificate, seconds},
+    member::PROBE_PATH,
     options::Deadline,
     request::{Progress, Sending},
 };
@@ -39,6 +41,9 @@ pub(crate) async fn exchange(
     deadline: Option<Deadline>,
 ) -> Result<Response, Failure> {
     let mut url = host.url(&request.target).map_err(Failure::Final)?;
+    if needs_scheme_check(client, host) {
+        Box::pin(check_scheme(client, host, deadline)).await?;
+    }
     for _ in 0..=REDIRECTS_MAX {
         let is_stream = matches!(request.body, Upload::Stream(_));
         let began = Instant::now();
@@ -91,6 +96,51 @@ pub(crate) async fn exchange(
         target: url.to_string(),
         reason: format!("more than {REDIRECTS_MAX} redirects; the servers redirect in a loop"),
     }))
+}
+
+/// Whether a request would send the password over the network in plain text, to a host that may
+/// require TLS.
+pub(crate) fn needs_scheme_check(client: &Client, host: &Host) -> bool {
+    client.options.credentials.is_some()
+        && !host.is_https()
+        && !host.is_loopback()
+        && !lock(&client.plain_hosts).contains(host)
+}
+
+/// Learns whether a host serves plain HTTP, by a request without the password.
+async fn check_scheme(
+    client: &Client,
+    host: &Host,
+    deadline: Option<Deadline>,
+) -> Result<(), Failure> {
+    let options = Options { credentials: None, ..Options::clone(&client.options) };
+    let anonymous = Client { options: Arc::new(options), recipient: None, ..client.clone() };
+    let probe = Request::get(PROBE_PATH);
+    let url = host.url(&probe.target).map_err(Failure::Final)?;
+    let response = match send(&anonymous, &url, &probe, deadline).await {
+        // The request itself has not been sent.
+        Err(Failure::Lost(reason)) => return Err(Failure::NotDone(reason)),
+        response => response?,
+    };
+
+    // On a TLS port, servers respond with status 400. A proxy may redirect to such a port instead.
+    let status = response.status();
+    let is_node = response.headers().contains_key(headers::VERSION);
+    let target = response.headers().get(LOCATION).and_then(|target| target.to_str().ok());
+    let target = target.and_then(|target| url.join(target).ok());
+    let is_redirected_to_tls = target.is_some_and(|target| target.scheme() == "https");
+    if is_redirected_to_tls || (!is_node && status == StatusCode::BAD_REQUEST) {
+        let reason = "it requires TLS, so the password was not sent; use https://";
+        return Err(Failure::NotDone(reason.to_owned()));
+    }
+    if !is_node && matches!(status.as_u16(), 502..=504) {
+        return Err(Failure::NotDone(format!(
+            "a proxy responded with status {status}: it cannot reach a node; if the node uses TLS, use https://"
+        )));
+    }
+
+    lock(&client.plain_hosts).push(host.clone());
+    Ok(())
 }
 
 /// Returns once the host has responded to nothing for the idle timeout. That tells a frozen host from

@@ -18,7 +18,7 @@ use crate::{Client, Error, Host, Miss, Request, Response};
 const HEAD_START: Duration = Duration::from_millis(200);
 
 /// A path that does no work.
-const PROBE_PATH: &str = "/health";
+pub(crate) const PROBE_PATH: &str = "/health";
 
 /// The member for which all requests of a client are meant.
 #[derive(Debug)]

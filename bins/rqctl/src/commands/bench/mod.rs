@@ -55,6 +55,10 @@ async fn compared(context: &Context, args: &BenchLoad) -> Result<(), Failure> {
         let message = "--queue requires a script that only writes";
         return Err(Failure::new(Exit::Usage, message));
     }
+    // Direct connections need each host's scheme confirmed. The load reports a host that fails.
+    for host in client.hosts() {
+        drop(client.for_member(host.clone())?.send(Request::get("/health")).await);
+    }
     if args.queue {
         check_queue(&client).await?;
     }
