@@ -323,6 +323,47 @@ fn changes_leave_complete_host_directories_and_say_how_to_distribute_them() {
 }
 
 #[test]
+fn deleting_the_kubernetes_manifests_deletes_no_data() {
+    let home = home();
+    for (name, flags, expected) in [
+        (
+            "a",
+            "--archive /archive",
+            &["Namespace", "PersistentVolumeClaim", "PersistentVolumeClaim"][..],
+        ),
+        ("b", "--namespace rq-b", &["PersistentVolumeClaim"]),
+    ] {
+        let created =
+            succeed(&home, &format!("init --kubernetes --image rq:1 --name {name} {flags}"));
+        let steps = format!("apply -f {name}/kubernetes/storage.yaml\n   kubectl apply -k");
+        assert!(created.stdout.contains(&steps), "{created:?}");
+
+        let file = |file: &str| read(&home, &format!("{name}/kubernetes/{file}"));
+        assert!(file("kustomization.yaml").contains("resources: [nodes.yaml, backups.yaml]"));
+        let deleted = file("nodes.yaml") + &file("backups.yaml");
+        assert!(expected.iter().all(|kind| !deleted.contains(&format!("kind: {kind}"))));
+
+        // No kustomization gives these objects their namespace.
+        let storage = file("storage.yaml");
+        let kinds: Vec<_> =
+            storage.lines().filter_map(|line| line.strip_prefix("kind: ")).collect();
+        assert_eq!(kinds, expected);
+        assert_eq!(storage.matches(&format!("\"rq-{name}\"")).count(), kinds.len());
+    }
+}
+
+#[test]
+fn git_ignores_all_that_init_writes() {
+    let home = home();
+    succeed(&home, "init --kubernetes --image rq:1 --name pods");
+    succeed(&home, "init db1");
+    succeed(&home, "init --add db2");
+    for directory in ["pods", "prod", "prod/db2"] {
+        assert!(read(&home, &format!("{directory}/.gitignore")).ends_with("\n*\n"));
+    }
+}
+
+#[test]
 fn kubernetes_gets_one_directory_that_renewals_and_users_update() {
     let home = home();
     let apply = "kubectl apply -k prod/kubernetes";
@@ -335,9 +376,7 @@ fn kubernetes_gets_one_directory_that_renewals_and_users_update() {
     }
     assert_eq!(mode(&home, "prod/kubernetes/store.env"), 0o600);
     let nodes = read(&home, "prod/kubernetes/nodes.yaml");
-    assert!(
-        nodes.contains("kind: Namespace") && !nodes.contains("rq-archive") && !nodes.contains('<')
-    );
+    assert!(!nodes.contains("rq-archive") && !nodes.contains('<'));
 
     assert!(succeed(&home, "tls renew --dir prod").stdout.contains(apply));
     let names = certificate(&home, "prod/kubernetes/node.pem").facts.names;
@@ -356,7 +395,7 @@ fn kubernetes_gets_one_directory_that_renewals_and_users_update() {
         "init --kubernetes --image rq:1 --name b --namespace 123 --archive /a\"},<IMAGE>",
     );
     let nodes = read(&home, "b/kubernetes/nodes.yaml");
-    assert!(nodes.contains(r#"mountPath: "/a\"},<IMAGE>"}"#) && !nodes.contains("kind: Namespace"));
+    assert!(nodes.contains(r#"mountPath: "/a\"},<IMAGE>"}"#));
     assert!(!read(&home, "b/kubernetes/kustomization.yaml").contains("backup.key"));
     assert_refused(
         &home,

@@ -171,6 +171,7 @@ fn publish(
     let staging = staging(files::parent(directory))?;
     let root = staging.path();
     write(root)?;
+    hide_from_git(root)?;
     let mut profiles = Profiles::own()?;
     let is_only_cluster = profiles.profiles.is_empty();
     profiles.profiles.extend(new_profiles);
@@ -181,6 +182,12 @@ fn publish(
     }
     fs::rename(root, directory).map_err(|error| files::failed("create", directory, &error))?;
     profiles.save().map(drop).inspect_err(|_| drop(fs::rename(directory, root)))
+}
+
+/// Keeps `git add` from staging anything in a directory.
+fn hide_from_git(directory: &Path) -> Result<(), Failure> {
+    let text = "# This directory has keys and passwords, and may get backups and data.\n*\n";
+    files::create(&directory.join(".gitignore"), text, files::PUBLIC)
 }
 
 /// Describes the directory of a new cluster, and warns if the cluster has no archive.
@@ -310,6 +317,8 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
         let (staged, path) = (staging.path().join(&host.id), directory.join(&host.id));
         write_host(&staged, host, &first.for_added(host, &members), &authority, directory)?;
         first.copy_named_files(&staged)?;
+        // The cluster's directory may be from a release that wrote no such file.
+        hide_from_git(&staged)?;
         if !runs_in_place(args, &first.service()) {
             installation::write_files(&staged)?;
         }

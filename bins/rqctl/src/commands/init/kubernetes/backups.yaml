@@ -1,10 +1,3 @@
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: rq-backups}
-spec:
-  accessModes: [ReadWriteOnce]
-  resources: {requests: {storage: 50Gi}}
----
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: rq-backup}

@@ -1,4 +1,4 @@
-# Create or update the cluster with: kubectl apply -k DIRECTORY
+# After applying storage.yaml, create or update the cluster with: kubectl apply -k DIRECTORY
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: "<NAMESPACE>"

@@ -26,6 +26,8 @@ use crate::{
 /// The name of the host directory.
 pub(super) const MANIFESTS: &str = "kubernetes";
 const KUSTOMIZATION: &str = "kustomization.yaml";
+/// The namespace and the volume claims, which must outlive the other objects.
+const STORAGE: &str = "storage.yaml";
 /// The environment variables with the credentials of object stores.
 const STORE_VARIABLES: &str = "store.env";
 /// Where `kubectl port-forward` makes the cluster reachable.
@@ -117,6 +119,7 @@ impl<'a> Deployment<'a> {
         };
         for (name, template) in [
             (KUSTOMIZATION, include_str!("kustomization.yaml")),
+            (STORAGE, include_str!("storage.yaml")),
             ("nodes.yaml", include_str!("nodes.yaml")),
             ("backup.sh", include_str!("backup.sh")),
             ("backups.yaml", &backup_pod(include_str!("backups.yaml"), 10)),
@@ -161,10 +164,11 @@ impl<'a> Deployment<'a> {
             }
         };
         format!(
-            "\n1. Check the sizes of the volumes in {shown}/nodes.yaml and backups.yaml.\n{archive}\
-             2. Start the cluster:\n   {}\n   kubectl -n {namespace} rollout status statefulset/rq\n\
+            "\n1. Check the sizes of the volumes in {shown}/nodes.yaml and {STORAGE}.\n{archive}\
+             2. Start the cluster:\n   {}\n   {}\n   kubectl -n {namespace} rollout status statefulset/rq\n\
              3. Forward a port, in a terminal of its own:\n   kubectl -n {namespace} port-forward service/rq-http 4001\n\
              4. Check the cluster:\n   rqctl doctor --profile {}\n",
+            command_line(&["kubectl", "apply", "-f", &manifests.join(STORAGE).to_string_lossy()]),
             apply_command(manifests),
             self.args.name
         )

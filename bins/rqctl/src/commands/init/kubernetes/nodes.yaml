@@ -1,7 +1,3 @@
-apiVersion: v1 #if new-namespace
-kind: Namespace #if new-namespace
-metadata: {name: "<NAMESPACE>"} #if new-namespace
---- #if new-namespace
 # Gives each pod its host name. Nodes must find each other before they can be ready.
 apiVersion: v1
 kind: Service
@@ -97,10 +93,3 @@ spec:
     spec:
       accessModes: [ReadWriteOnce]
       resources: {requests: {storage: 10Gi}}
---- #if archive-volume
-apiVersion: v1 #if archive-volume
-kind: PersistentVolumeClaim #if archive-volume
-metadata: {name: rq-archive} #if archive-volume
-spec: #if archive-volume
-  accessModes: [ReadWriteMany] #if archive-volume
-  resources: {requests: {storage: 50Gi}} #if archive-volume
