@@ -83,6 +83,58 @@ fn a_tar_file_keeps_odd_names_links_times_and_holes() {
 }
 
 #[test]
+fn create_leaves_no_data_behind_without_a_decision() {
+    let mut desk = Desk::new();
+    let node = start(&mut desk, &[]);
+    desk.ok("mkdir -p data/sub 'my disk/uploads' empty; echo photo > 'my disk/uploads/a'; cd data; echo x > file
+        ln -s $PWD/file inside; ln -s /bin/sh .; ln -s /dev/stdout log; ln -s ../empty .; ln -s ../missing .");
+    let create = "rqctl app create x --from data --yes";
+    desk.ok(&format!("{create} --dry-run"));
+
+    for target in ["my disk/uploads", "my disk/uploads/a"] {
+        desk.ok(&format!("ln -sfn '../../{target}' data/sub/uploads"));
+        let refusal = desk.expect(create, 11, "sub/uploads links to data outside");
+        for decision in [
+            after(&refusal, "and add "),
+            "--keep-on-host sub/uploads",
+            "--keep-on-host 'my disk'",
+            "--local uploads",
+        ] {
+            desk.ok(&format!("{create} --dry-run {decision}"));
+        }
+    }
+    desk.expect(&format!("{create} --keep-on-host volume"), 2, "need --compose");
+
+    let create = format!("{create} --keep-on-host sub/uploads");
+    desk.expect(&format!("touch data/docker-compose.yml; {create}"), 11, "add --no-compose");
+    assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 0);
+    desk.ok(&format!(
+        "{create} --no-compose; rqctl app export x --to out; test -L out/sub/uploads"
+    ));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn dropping_an_access_control_list_gives_the_group_no_more_access() {
+    let mut desk = Desk::new();
+    let _node = start(&mut desk, &[]);
+    desk.ok("mkdir data; touch data/file");
+
+    // A version, and then the entries of the owner, of user 0, of the group, of the mask and of others.
+    let entries =
+        [(1_u32, 6), (2, 6), (4, 4), (16, 6), (32, 0)].map(|(tag, bits)| [tag | bits << 16, 0]);
+    let list: Vec<_> =
+        [2].iter().chain(entries.as_flattened()).flat_map(|it| it.to_le_bytes()).collect();
+    let flags = rustix::fs::XattrFlags::empty();
+    if rustix::fs::setxattr(desk.path("data/file"), "system.posix_acl_access", &list, flags).is_ok()
+    {
+        assert_eq!(desk.ok("stat -c %a data/file"), "660");
+        desk.expect("rqctl app create x --from data", 0, "only the mode 640");
+        assert_eq!(desk.ok("rqctl -q app export x --to out; stat -c %a out/file"), "640");
+    }
+}
+
+#[test]
 fn create_checks_its_source_and_never_overwrites() {
     let mut desk = Desk::new();
     let node = start(&mut desk, &[]);

@@ -98,8 +98,12 @@ pub struct AppCreate {
     /// DIR is a Docker Compose project: stop it, copy its volumes and bound paths too, and pin its images. Needs root
     #[arg(long, requires = "from")]
     pub compose: bool,
-    /// Do not replicate this bound path or volume, such as a media library. Each host must have it; may be repeated
-    #[arg(long, value_name = "PATH|VOLUME", requires = "compose")]
+    /// Copy only the files of DIR, although it has a Compose file, and leave out the project's volumes and images
+    #[arg(long, requires = "from", conflicts_with = "compose")]
+    pub no_compose: bool,
+    /// Do not replicate this target of a symbolic link, or with --compose this bound path or volume, such as a media
+    /// library. Each host must have it; may be repeated
+    #[arg(long, value_name = "PATH|VOLUME", requires = "from")]
     pub keep_on_host: Vec<String>,
 }
 

@@ -16,6 +16,7 @@ use serde_json::json;
 use super::{
     adoption::Adoption,
     local::{ASIDE, LocalFiles, processes_within},
+    omissions,
     original::Original,
     remote::Remote,
     rollout,
@@ -73,14 +74,12 @@ pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Fa
 
 impl Creation<'_> {
     async fn copy_directory(&self, original: Option<&Original>) -> Result<(), Failure> {
-        let files = original.map_or_else(|| Ok(empty()), Original::scan)?;
+        let mut files = original.map_or_else(|| Ok(empty()), Original::scan)?;
+        if let Some(original) = original {
+            omissions::refuse_undecided(self.args, &original.path, &mut files)?;
+        }
         warn_about(&files);
         original.into_iter().for_each(warn_about_working_directories);
-        if original.is_some_and(|original| !rq_compose::default_files(&original.path).is_empty()) {
-            warn(
-                "this directory has a Compose file; without --compose, the project's volumes and images are left out",
-            );
-        }
         let plan = format!("This creates {}", self.describe(&files, original, "moves")?);
         if !self.context.agree(&plan, None, &self.remote.requests())? {
             return Ok(());
@@ -292,9 +291,17 @@ fn warn_about_working_directories(original: &Original) {
 }
 
 fn warn_about(files: &LocalFiles) {
-    files.warnings.iter().take(WARNINGS_MAX).for_each(|it| warn(it));
-    if files.warnings.len() > WARNINGS_MAX {
-        warn(&format!("{} more such warnings are omitted", files.warnings.len() - WARNINGS_MAX));
+    let links = files.outward_links.iter().map(|(link, target)| {
+        format!(
+            "{} links to {}, which is outside the directory and is not replicated",
+            link.display(),
+            target.display()
+        )
+    });
+    let warnings: Vec<_> = links.chain(files.warnings.iter().cloned()).collect();
+    warnings.iter().take(WARNINGS_MAX).for_each(|it| warn(it));
+    if warnings.len() > WARNINGS_MAX {
+        warn(&format!("{} more such warnings are omitted", warnings.len() - WARNINGS_MAX));
     }
     if !files.excluded.is_empty() {
         let mut names: Vec<_> =

@@ -30,8 +30,10 @@ pub(super) const LOST_AND_FOUND: &str = "lost+found";
 #[derive(Default)]
 pub(super) struct LocalFiles {
     pub(super) tree: Tree,
-    /// What the copy will lack: the targets of links that leave the directory, and access control lists.
+    /// Describes the access control lists, which the copy will lack.
     pub(super) warnings: Vec<String>,
+    /// The symbolic links that leave the directory, each with its target.
+    pub(super) outward_links: Vec<(PathBuf, PathBuf)>,
     /// The files and subdirectories whose contents match a local pattern.
     pub(super) excluded: Vec<PathBuf>,
     /// A path of each inode, in the order of their numbers.
@@ -167,11 +169,7 @@ impl LocalFiles {
                     .then(|| resolve(&path))
                     .filter(|target| !target.starts_with(root))
                 {
-                    self.warnings.push(format!(
-                        "{} links to {}, which is outside the directory and is not replicated",
-                        path.display(),
-                        target.display()
-                    ));
+                    self.outward_links.push((path.clone(), target));
                 }
                 if metadata.is_dir() && !is_local {
                     pending.push_back((inode, path));
@@ -206,7 +204,7 @@ impl LocalFiles {
         };
         let inode = Inode {
             id,
-            mode: metadata.mode(),
+            mode: mode_without_access_control_list(path, metadata.mode()),
             uid: metadata.uid(),
             gid: metadata.gid(),
             links: 1,
@@ -309,6 +307,23 @@ fn has_access_control_list(path: &Path) -> bool {
     ["system.posix_acl_access", "system.posix_acl_default"]
         .into_iter()
         .any(|name| lgetxattr(path, name, &mut [0_u8; 0][..]).is_ok())
+}
+
+/// With an access control list, the group's bits of a mode are the most that any entry grants. Without
+/// the list, they would open the file to its group, so they are reduced to the group's own entry.
+fn mode_without_access_control_list(path: &Path, mode: u32) -> u32 {
+    /// The list has a version of 4 bytes, and then entries with a tag, permissions and an ID.
+    const VERSION_BYTES: usize = 4;
+    const OWNING_GROUP_TAG: u8 = 4;
+    const LIST_BYTES_MAX: usize = 4096;
+
+    let mut list = [0_u8; LIST_BYTES_MAX];
+    let length = lgetxattr(path, "system.posix_acl_access", &mut list[..]).unwrap_or(0);
+    let (entries, _) = list.get(VERSION_BYTES..length).unwrap_or_default().as_chunks::<8>();
+    match entries.iter().find(|entry| entry[0] == OWNING_GROUP_TAG) {
+        Some([_, _, permissions, ..]) => mode & (!0o070 | u32::from(*permissions) << 3),
+        None => mode,
+    }
 }
 
 /// Reads a regular file, without following a link or waiting for a FIFO that has taken its place.

@@ -11,6 +11,7 @@ mod imports;
 mod leaving;
 pub(crate) mod list;
 mod local;
+mod omissions;
 mod original;
 mod patterns;
 mod remote;
