@@ -456,8 +456,8 @@ fn a_damaged_follower_stops_vacuum_and_shrink() {
     let mut desk = Desk::new();
     desk.connect(leader);
     let repair = format!("rqctl recover repair --from n{} --dry-run", member + 1);
-    let output = desk.run(&repair).1;
-    assert!(output.contains("every member would get that damage"), "{output}");
+    desk.expect(&repair, 11, "every member would get that damage");
+    desk.ok(&format!("rqctl recover repair --from n{} --dry-run", cluster.wait_leader() + 1));
     cluster.stop(member);
     cluster.node(cluster.wait_leader()).execute(r#"["VACUUM"]"#);
 }

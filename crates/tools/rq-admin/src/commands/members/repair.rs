@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
+    cluster::{Cluster, ClusterRequests as _, MemberRequests as _, MemberStatus},
 };
 
 /// `recover skip`. One node is enough: the others follow it.
@@ -92,12 +92,17 @@ pub async fn repair(context: &Context, from: &str) -> Result<(), Failure> {
     let client = context.client()?;
     let cluster = Cluster::survey(&client).await?;
     let source = cluster.member(from)?;
-    let mut impairments = source.state.iter().flat_map(|state| &state.impairments);
-    if impairments.any(|impairment| impairment.kind == ImpairmentKind::Damaged) {
-        warn(&format!(
-            "node {from} reports that its database is damaged, and every member would get that damage; \
-             name a healthy node"
-        ));
+    let is_damaged = |state: &MemberStatus| {
+        state.impairments.iter().any(|impairment| impairment.kind == ImpairmentKind::Damaged)
+    };
+    if source.state.as_ref().is_ok_and(is_damaged) {
+        let risk = format!(
+            "node {from} reports that its database is damaged, and every member would get that damage"
+        );
+        if !cluster.members.iter().flat_map(|member| &member.state).all(is_damaged) {
+            return Err(Failure::new(Exit::Refused, format!("{risk}; name a healthy node")));
+        }
+        warn(&risk);
     }
     let source = &source.node.id;
     let others: Vec<_> =
