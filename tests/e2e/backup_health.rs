@@ -7,6 +7,28 @@ use rq_tests::Node;
 use crate::{desk::Desk, members::wait};
 
 #[test]
+fn doctor_fails_if_the_backups_that_it_was_given_have_stopped() {
+    let mut desk = Desk::new();
+    let node = Node::builder().flags(["-archive", &desk.name("archive")]).start();
+    desk.connect(&node);
+    let doctor = "rqctl doctor --skip voters,auth,tls,certificates,disk,latency,clocks";
+    let date = |year| format!(r#"sed -i 's/"time": "..../"time": "{year}/' b/*.json"#);
+    desk.ok("mkdir b; rqsh -c 'CREATE TABLE t (v)'; rqctl backup create b/1.db");
+
+    // An old backup that has every write is enough.
+    desk.ok(&format!("{}; {doctor} --backups b", date(2020)));
+
+    // Neither the archive nor a backup to another place makes up for the job.
+    desk.ok("rqsh -c 'INSERT INTO t VALUES (1)'; rqctl backup create other.db");
+    desk.expect(&format!("{doctor} --backups b -q"), 8, "exceeds --max-age");
+    desk.expect(&format!("{}; {doctor} --backups b -q", date(2920)), 8, "in the future");
+    desk.ok(doctor);
+
+    desk.ok("rm b/*; rqctl backup create b/; rqsh -c 'INSERT INTO t VALUES (2)'");
+    assert_eq!(desk.ok(&format!("{doctor} --backups b -q")), "");
+}
+
+#[test]
 fn misdated_missing_and_unfinished_backups_are_noticed() {
     let mut desk = Desk::new();
     let node = Node::start();

@@ -21,7 +21,8 @@ pub struct Doctor {
     /// Maximum age of the last backup and of the last restore test
     #[arg(long, value_name = "TIME", default_value = "26h", value_parser = duration)]
     pub max_age: Duration,
-    /// Directory or URL of backups to compare with [default: the profile's store]
+    /// Directory or URL of backups to compare with. If given, its newest backup must have all writes, or satisfy --max-age
+    /// [default: the profile's store]
     #[arg(long, value_name = "LOCATION", value_hint = ValueHint::DirPath)]
     pub backups: Option<Location>,
     /// Checks to leave out, separated by commas

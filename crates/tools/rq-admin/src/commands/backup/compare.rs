@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use rq_health::{
     Check, Problem, Severity,
-    history::{History, LogPosition},
+    history::{History, LogPosition, Relation},
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -25,6 +26,8 @@ pub struct ReferenceBackup {
     /// The path or URL of the backup.
     pub path: String,
     position: LogPosition,
+    /// When the newest backup was taken.
+    newest_time: Timestamp,
 }
 
 impl ReferenceBackup {
@@ -72,7 +75,11 @@ impl ReferenceBackup {
             for warning in catalog::index_conflicts(backup, &all) {
                 warn(&warning);
             }
-            Some(Self { path: backup.path.to_string(), position: backup.position()? })
+            Some(Self {
+                path: backup.path.to_string(),
+                position: backup.position()?,
+                newest_time: newest.time(),
+            })
         });
         found.ok_or_else(|| {
             let message = format!(
@@ -80,6 +87,27 @@ impl ReferenceBackup {
             );
             Failure::new(Exit::NotFound, message)
         })
+    }
+
+    /// The finding that the backups have stopped: the newest is too old, and lacks writes.
+    pub(crate) fn check_age(&self, history: &History, max_age: Duration) -> Option<Problem> {
+        // For any other relation, the comparison reports a problem, or nothing is missing.
+        if history.compare(&self.position, "", "").relation != Relation::Ahead {
+            return None;
+        }
+
+        let now = catalog::now();
+        let age = Duration::try_from(now.duration_since(self.newest_time)).unwrap_or_default();
+        let flaw = if rq_backup::is_in_future(self.newest_time, now) {
+            "is dated in the future".to_owned()
+        } else if age > max_age {
+            format!("is {} old, which exceeds --max-age", catalog::age(self.newest_time, now))
+        } else {
+            return None;
+        };
+        let what = format!("the newest backup, {}, {flaw}", self.path);
+        let advice = "check the job that makes the backups, and the clock of its machine";
+        Some(Problem::new(what, advice).rated(Check::Backups, Severity::Warning))
     }
 
     /// Compares a database, which the text calls `own`, with the backup. The advice is empty if the database lacks nothing.

@@ -37,12 +37,17 @@ pub async fn run(context: &Context, args: &Doctor) -> Result<(), Failure> {
         ReferenceBackup::find(context, args.backups.as_ref()).await
     };
     let (cluster, rq_health::Verdict { mut problems, .. }) = status::collect(&client).await?;
-    problems.extend(match backup {
-        Ok(backup) => backup
-            .zip(History::of(&cluster))
-            .map(|(backup, history)| backup.compare(&history, "this cluster")),
-        Err(failure) => Some(ReferenceBackup::not_compared(&failure)),
-    });
+    match (backup, History::of(&cluster)) {
+        (Ok(Some(backup)), Some(history)) => {
+            problems.push(backup.compare(&history, "this cluster"));
+            // The profile's store may have only an occasional backup.
+            if args.backups.is_some() {
+                problems.extend(backup.check_age(&history, args.max_age));
+            }
+        }
+        (Ok(_), _) => {}
+        (Err(failure), _) => problems.push(ReferenceBackup::not_compared(&failure)),
+    }
     problems.extend(review::profile_without_store(&cluster, &context.settings()?));
     if !args.skip.contains(&Check::Schema) {
         problems.extend(schema::review(&client).await);
