@@ -125,10 +125,8 @@ fn the_year_of_a_day_first_name_begins_no_date() {
         let file = format!("b/db-14-{month}-2024_0315{second}.sqlite");
         desk.ok(&format!("rqctl backup create - > {file}; touch -t 2024{month}140315 {file}"));
     }
-    let output = desk.expect("rqctl restore run b --to restored.db", 0, "by modification time");
-    assert!(output.contains("using b/db-14-11-2024_031501.sqlite"), "{output}");
-    let output = desk.expect("rqctl restore plan b --at 2024-02-01T00:00Z", 0, "db-14-01-2024");
-    assert!(output.contains("compared with --at by its modification time"), "{output}");
+    desk.expect("rqctl restore run b --to restored.db", 11, "name the file");
+    desk.expect("rqctl restore plan b --at 2024-02-01T00:00Z", 11, "name the file");
 }
 
 #[test]
@@ -199,10 +197,33 @@ fn a_later_dump_that_may_be_a_script_gets_a_warning() {
 }
 
 #[test]
-fn a_choice_among_undated_dumps_gets_a_warning() {
-    let (desk, _node) = start();
-    desk.ok("rqctl backup create - --format sql > b/tuesday.sql; cp b/tuesday.sql b/monday.sql");
-    desk.expect("rqctl restore run b --to restored.db -q", 0, "by modification time");
+fn no_restore_chooses_by_modification_time() {
+    let (desk, node) = start();
+    desk.ok("rqctl backup create - > sqlite; rqctl backup create - --format sql > sql");
+    node.execute(r#"["UPDATE t SET v = 'late'"]"#);
+    for (content, one, other) in [
+        ("sql", "tuesday.sql", "monday.sql"),
+        ("sqlite", "2025-03-11-pm.db", "2025-03-11-am.db"),
+        ("sqlite", "tuesday.db", "monday.db"),
+    ] {
+        desk.ok(&format!(
+            "rm -f b/* out.db; cp {content} b/{one}; rqctl restore run b --to out.db"
+        ));
+        desk.ok(&format!("rm out.db; cp {content} b/{other}"));
+        for command in ["restore run b --to out.db", "restore run b --confirm 1", "backup drill b"]
+        {
+            desk.expect(&format!("rqctl {command} --yes"), 11, "name the file");
+        }
+        desk.ok(&format!("rqctl restore run b/{one} --to out.db"));
+    }
+    assert_eq!(node.value("SELECT v FROM t"), "late");
+    desk.ok("rqctl backup create b; rm out.db; rqctl restore run b --to out.db");
+
+    // A copy of an old backup must not outrank an archive either.
+    desk.ok("rqctl archive watch out.db vault --once --enable-wal; cp sqlite vault/copy.db");
+    let refusal = desk.expect("rqctl restore run vault --confirm 1", 11, "name that file");
+    desk.ok(&format!("rqctl restore run vault --confirm 1 {}", after(&refusal, "archive with ")));
+    assert_eq!(node.value("SELECT v FROM t"), "late");
 }
 
 #[test]
@@ -318,7 +339,7 @@ fn a_date_that_was_guessed_wrong_gets_a_warning() {
 }
 
 #[test]
-fn a_wal_that_is_not_applied_gets_a_warning() {
+fn a_backup_whose_wal_cannot_be_applied_is_refused() {
     let desk = Desk::new();
     desk.ok("mkdir b; sqlite3 app.db 'PRAGMA journal_mode = WAL' 'CREATE TABLE t (v)' \
         'PRAGMA wal_checkpoint(TRUNCATE)' 'INSERT INTO t VALUES (7)' '.shell cp app.db app.db-wal b/'");
@@ -326,7 +347,7 @@ fn a_wal_that_is_not_applied_gets_a_warning() {
     for command in ["restore run b --to alone.db", "backup verify b/app.db.gz"] {
         desk.expect(
             &format!("rqctl {command} -q"),
-            0,
+            11,
             "app.db-wal.gz looks like the write-ahead log",
         );
     }
@@ -336,7 +357,7 @@ fn a_wal_that_is_not_applied_gets_a_warning() {
     let mut refused = builder.clone().errors_expected().spawn();
     assert!(!refused.process().wait(Duration::from_secs(60)).success());
     assert!(refused.log().contains("may hold its latest commits"), "{}", refused.log());
-    desk.ok("mv b/app.db-wal.gz .");
+    desk.ok("mv b/app.db-wal.gz .; rqctl restore run b --to alone.db");
     assert_eq!(builder.start().value("SELECT count(*) FROM t"), 0);
     desk.ok("mv app.db-wal.gz b");
 

@@ -208,16 +208,20 @@ fn a_compressed_file_of_nothing_is_not_a_backup() {
     let mut desk = Desk::new();
     let _node = start(&mut desk, &[]);
     desk.ok(&format!(
-        "mkdir b; sqlite3 db '{TABLE}'; gzip < db > b/1.sqlite.gz; echo 'SELECT 1' > check.sql"
+        "mkdir b; sqlite3 db '{TABLE}'; gzip < db > b/2025-03-01.sqlite.gz; echo 'SELECT 1' > check.sql"
     ));
     for producer in ["true", "true | gzip", "echo | gzip"] {
-        desk.ok(&format!("{producer} > b/2.sqlite.gz"));
+        desk.ok(&format!("{producer} > b/2025-03-02.sqlite.gz"));
         for command in COMMANDS {
-            let (code, output) = desk.run(&format!("F=b/2.sqlite.gz; {command}"));
+            let (code, output) = desk.run(&format!("F=b/2025-03-02.sqlite.gz; {command}"));
             assert!(code != 0 && output.contains("is empty"), "{producer}: {command}: {output}");
         }
         for command in ["backup verify b/", "restore run b/ --to out", "boot b/"] {
-            desk.expect(&format!("rqctl {command}"), 8, "the previous backup is b/1.sqlite.gz");
+            desk.expect(
+                &format!("rqctl {command}"),
+                8,
+                "the previous backup is b/2025-03-01.sqlite.gz",
+            );
         }
     }
 }

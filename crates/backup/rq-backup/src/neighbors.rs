@@ -97,13 +97,21 @@ pub fn later_files_warning(chosen: &str, later: &[String], remedy: &str) -> Opti
     ))
 }
 
-/// The warning that `wal` is not applied to `database`.
-pub fn ignored_wal_warning(database: &str, wal: &str) -> String {
-    format!(
-        "{wal} looks like the write-ahead log (WAL) of {database}, but is not applied, so the latest \
-         commits may be missing. To apply it, put both files uncompressed into a local directory as \
-         NAME and NAME-wal, and restore NAME with rqctl restore run"
-    )
+/// Explains why the database `name` must not be used alone, if one of the `files` beside it looks like its WAL.
+pub fn ignored_wal_objection(name: &str, files: &[DirectoryEntry]) -> Option<String> {
+    // A backup that `rqctl` has made is complete.
+    let manifest = format!("{name}{MANIFEST_SUFFIX}");
+    if files.iter().any(|file| file.name == manifest) {
+        return None;
+    }
+    files.iter().find(|file| file.may_be_wal_of(name)).map(|wal| {
+        format!(
+            "{} looks like the write-ahead log (WAL) of {name}, and may hold its latest commits. To apply it, put both \
+             files uncompressed into a local directory as NAME and NAME-wal, and restore NAME with rqctl restore run. If \
+             it is left over from another database, move it away",
+            wal.name
+        )
+    })
 }
 
 /// Explains why `-auto-restore` must not use the file `chosen`, if a WAL beside it may hold its latest commits.
@@ -115,20 +123,7 @@ pub(crate) async fn wal_objection(
     chosen: &str,
 ) -> Result<Option<String>, Error> {
     let (_, name) = name::split(chosen);
-    let files = store.entries().await?;
-    // A backup that `rqctl` has made is complete.
-    let manifest = format!("{name}{MANIFEST_SUFFIX}");
-    if files.iter().any(|file| file.name == manifest) {
-        return Ok(None);
-    }
-    Ok(files.iter().find(|file| file.may_be_wal_of(name)).map(|wal| {
-        format!(
-            "{} looks like the write-ahead log (WAL) of {name}, and may hold its latest commits. To apply it, put both \
-             files uncompressed into a local directory as NAME and NAME-wal, and restore NAME with rqctl restore run. If \
-             it is left over from another database, move it away",
-            wal.name
-        )
-    }))
+    Ok(ignored_wal_objection(name, &store.entries().await?))
 }
 
 /// Logs the warnings about the files beside the backup that `-auto-restore` has downloaded.

@@ -115,7 +115,7 @@ impl BackupInput {
         let position = backup.as_ref().and_then(BackupFile::position);
         let input = Self::examine(path, downloaded, || context.identities())?;
         if backup.is_some() && input.is_without_wal() {
-            catalog::warn_about_ignored_wal(path).await;
+            catalog::refuse_ignored_wal(path).await?;
         }
         Ok(Self {
             time,

@@ -89,7 +89,7 @@ pub(crate) async fn examine(
     match work.await {
         Ok((database, input, checksum)) => {
             if input.is_without_wal() {
-                catalog::warn_about_ignored_wal(&copy.path).await;
+                catalog::refuse_ignored_wal(&copy.path).await?;
             }
             let BackupInput { kind, coverage, .. } = input;
             let coverage = coverage.with_manifest_of(Some(copy));

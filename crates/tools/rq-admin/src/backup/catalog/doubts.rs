@@ -6,6 +6,7 @@ use std::{
 };
 
 use rq_backup::BackupStamp;
+use rq_terminal::failure::{Exit, Failure};
 
 use super::{
     dating::{TimeSource, ZONE_OFFSET_MAX, is_same_day},
@@ -57,13 +58,40 @@ pub(crate) fn index_conflicts(chosen: &BackupFile, backups: &[BackupFile]) -> Ve
     unsurpassed(backups).into_iter().filter_map(describe).collect()
 }
 
+/// The other backups that could have been chosen, with the most advanced first.
+fn alternatives<'a>(
+    chosen: &'a BackupFile,
+    backups: &'a [BackupFile],
+) -> impl Iterator<Item = &'a BackupFile> + Clone {
+    backups.iter().rev().filter(|other| {
+        other.path != chosen.path
+            && (other.has_data() || (chosen.may_be_script() && other.may_be_script()))
+    })
+}
+
+/// Fails if `chosen` outranks another backup only by its modification time.
+pub(super) fn refuse_undated_choice(
+    chosen: &BackupFile,
+    backups: &[BackupFile],
+) -> Result<(), Failure> {
+    let may_be_later = |other: &&BackupFile| match chosen.time_source() {
+        TimeSource::Modification => other.is_undated() && !other.is_preserved(),
+        TimeSource::Day => is_same_day(chosen.time(), other.time()),
+        TimeSource::Recorded | TimeSource::UnknownZone => false,
+    };
+    let Some(other) = alternatives(chosen, backups).find(may_be_later) else { return Ok(()) };
+    let message = format!(
+        "only their modification times order {} and {}, and copying changes those; name the file \
+         of the backup instead of its directory",
+        chosen.path, other.path
+    );
+    Err(Failure::new(Exit::Refused, message))
+}
+
 /// The warnings that go with the choice of `chosen` from `backups`.
 pub(crate) fn doubts(chosen: &BackupFile, backups: &[BackupFile]) -> Vec<String> {
     let mut warnings = index_conflicts(chosen, backups);
-    let is_candidate =
-        |other: &BackupFile| other.has_data() || (chosen.may_be_script() && other.may_be_script());
-    let mut others =
-        backups.iter().rev().filter(|other| other.path != chosen.path && is_candidate(other));
+    let mut others = alternatives(chosen, backups);
     let is_decided_by_modification = |other: &BackupFile| {
         let lacks_time_of_day =
             [chosen, other].iter().any(|backup| backup.time_source() == TimeSource::Day);

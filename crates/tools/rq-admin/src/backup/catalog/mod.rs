@@ -36,7 +36,7 @@ pub(crate) use self::{
     entry::{BackupFile, TestResult},
     listing::{SUFFIX, inventory, list, list_beside},
     manifest::{Compression, Exclusions, Manifest},
-    neighbors::{warn_about_files_after_point, warn_about_ignored_wal, warn_about_later_files},
+    neighbors::{refuse_ignored_wal, warn_about_files_after_point, warn_about_later_files},
     newest::{admit, hidden_by},
     preservation::preserve_replaced,
     storage::{Directory, File, is_directory, may_be_archive, replace, unreadable},
@@ -133,28 +133,43 @@ pub(crate) async fn remove(copy: &BackupFile) -> Result<(), Failure> {
     remove_manifest(path).await
 }
 
+/// Why a backup is chosen, which decides what happens if the choice is in doubt.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    /// The backup is only examined, so a doubt is a warning.
+    Inspection,
+    /// The data will be used, so a choice by modification time is refused.
+    Restore,
+    /// The backup is compared with an archive. Doubts are reported if the backup is then chosen.
+    Comparison,
+}
+
 /// Resolves a path to a backup: the file itself, or the newest backup in a directory, preferring full ones.
 ///
 /// # Errors
 /// The directory has no backup, or its newest is damaged, empty, or from a different cluster than earlier ones.
 pub(crate) async fn resolve(path: &Location) -> Result<Location, Failure> {
-    resolve_at(path, None).await
+    resolve_among(path, None, Purpose::Inspection).await
 }
 
-/// Like [`resolve`], but chooses the newest backup at or before `at`.
+/// Like [`resolve`], but chooses the newest backup at or before `at`, for a restore.
 ///
 /// # Errors
-/// No backup matches, or `at` is given and the path is not a directory.
+/// No backup matches, only modification times tell which does, or `at` is given and the path is not a directory.
 pub(crate) async fn resolve_at(path: &Location, at: Option<At>) -> Result<Location, Failure> {
-    resolve_among(path, at, true).await
+    resolve_among(path, at, Purpose::Restore).await
 }
 
 /// Like [`resolve_at`], without warnings about other backups.
 pub(crate) async fn resolve_quietly(path: &Location, at: Option<At>) -> Result<Location, Failure> {
-    resolve_among(path, at, false).await
+    resolve_among(path, at, Purpose::Comparison).await
 }
 
-async fn resolve_among(path: &Location, at: Option<At>, warns: bool) -> Result<Location, Failure> {
+async fn resolve_among(
+    path: &Location,
+    at: Option<At>,
+    purpose: Purpose,
+) -> Result<Location, Failure> {
     if at.is_some_and(|at| at != At::Latest) && path.local().is_some_and(store_timeout::is_missing)
     {
         let message = format!(
@@ -184,15 +199,16 @@ async fn resolve_among(path: &Location, at: Option<At>, warns: bool) -> Result<L
         }
         return Ok(links::resolve(path));
     }
-    choose(path, at, warns).await
+    choose(path, at, purpose).await
 }
 
 /// Chooses the most advanced backup of a directory, among those taken up to `at`.
 async fn choose(
     path: &Location,
     at: Option<jiff::Timestamp>,
-    warns: bool,
+    purpose: Purpose,
 ) -> Result<Location, Failure> {
+    let warns = purpose != Purpose::Comparison;
     let inventory = inventory(&Directory::of(path)?).await?;
     let mut copies = if warns { inventory.with_warnings() } else { inventory.backups.clone() };
     let mut scripts = Vec::new();
@@ -210,6 +226,7 @@ async fn choose(
             undated.path
         ));
     }
+    let all = copies.clone();
     copies.retain(|copy| at.is_none_or(|at| copy.time() <= at));
     let newest = copies
         .iter()
@@ -224,6 +241,9 @@ async fn choose(
     }
     if let Some(newest) = newest {
         newest::check_newest(path, newest, &copies)?;
+        if purpose == Purpose::Restore {
+            doubts::refuse_undated_choice(newest, &all)?;
+        }
         if warns {
             let later = warn_about_later_files(path, &inventory, newest, at).await;
             scripts.retain(|script| !later.contains(&script.path));

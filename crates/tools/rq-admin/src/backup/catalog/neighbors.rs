@@ -1,10 +1,13 @@
-//! Warns about the files that the choice of a backup, or its reading, skips.
+//! Reports the files that the choice of a backup, or its reading, skips.
 
 use std::cmp::Reverse;
 
 use jiff::Timestamp;
-use rq_backup::{DirectoryEntry, ignored_wal_warning, later_files_warning};
-use rq_terminal::terminal::warn;
+use rq_backup::{DirectoryEntry, ignored_wal_objection, later_files_warning};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
 
 use super::{
     entry::BackupFile,
@@ -95,13 +98,12 @@ fn is_proven_older(other: &BackupFile, chosen: &BackupFile, modified: Timestamp)
             .is_some_and(|(other, own)| other.cluster == own.cluster && other.index <= own.index)
 }
 
-/// Warns if a file beside the SQLite file at `path` looks like its WAL. The caller has applied none.
-pub(crate) async fn warn_about_ignored_wal(path: &Location) {
+/// Fails if a file beside the SQLite file at `path` looks like its WAL. The caller has applied none.
+pub(crate) async fn refuse_ignored_wal(path: &Location) -> Result<(), Failure> {
     // Permission to read one file is enough for a restore.
     let Ok(files) = async { Directory::of(&path.parent())?.entries().await }.await else {
-        return;
+        return Ok(());
     };
-    if let Some(wal) = files.iter().find(|file| file.may_be_wal_of(path.file_name())) {
-        warn(&ignored_wal_warning(&path.to_string(), &wal.name));
-    }
+    let objection = ignored_wal_objection(path.file_name(), &files);
+    objection.map_or(Ok(()), |objection| Err(Failure::new(Exit::Refused, objection)))
 }

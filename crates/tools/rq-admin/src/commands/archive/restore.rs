@@ -78,16 +78,21 @@ pub(crate) async fn choose(
     let plan = with(&catalog, move |catalog| catalog.plan(at.unwrap_or_default())).await;
     if let Some(copy) = copy {
         let is_newer = plan.as_ref().is_ok_and(|plan| plan.point.time >= copy.time());
+        if let Ok(plan) = &plan
+            && !is_newer
+            && copy.is_undated()
+        {
+            let message = format!(
+                "{url} contains both an archive and {}, which is dated only by its modification \
+                 time; name that file, or choose the archive with --at tx{}",
+                copy.path, plan.point.txid
+            );
+            return Err(Failure::new(Exit::Refused, message));
+        }
         let newer = if is_newer { "the archive" } else { &copy.path.to_string() };
         rq_terminal::terminal::warn(&format!(
             "{url} contains both an archive and backups; using {newer}, which is newer"
         ));
-        if copy.is_undated() {
-            rq_terminal::terminal::warn(&format!(
-                "the age of {} is its modification time, which copying changes",
-                copy.path
-            ));
-        }
         if !is_newer {
             return Ok(None);
         }
