@@ -176,7 +176,7 @@ module completions {
   export extern "rqctl doctor" [
     --fail-on: string@"nu-complete rqctl doctor fail_on" # Lowest severity that gives exit code 8
     --max-age: string         # Maximum age of the last backup and of the last restore test
-    --backups: directory      # Directory or URL of backups to compare with [default: the profile's store]
+    --backups: directory      # Directory or URL of backups to compare with. If given, its newest backup must have all writes, or satisfy --max-age [default: the profile's store]
     --skip: string@"nu-complete rqctl doctor skip" # Checks to leave out, separated by commas
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -542,7 +542,8 @@ module completions {
     --size: string            # Size limit, like 500MB or 2GiB [default: 1GB, or twice the source if that is more, plus space for a database server's WAL]
     --local: string           # Keep matching paths on the host, without replication: cache, 'app.log*' or data/tmp; may be repeated
     --compose                 # DIR is a Docker Compose project: stop it, copy its volumes and bound paths too, and pin its images. Needs root
-    --keep-on-host: string    # Do not replicate this bound path or volume, such as a media library. Each host must have it; may be repeated
+    --no-compose              # Copy only the files of DIR, although it has a Compose file, and leave out the project's volumes and images
+    --keep-on-host: string    # Do not replicate this target of a symbolic link, or with --compose this bound path or volume, such as a media library. Each host must have it; may be repeated
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -3408,10 +3409,12 @@ module completions {
     --format: string@"nu-complete rqctl backup create format" # Backup format
     --vacuum                  # Omit free pages to make the file smaller; requires --format=sqlite
     --compress: string@"nu-complete rqctl backup create compress" # Compress the backup; gzip if no format is given [default: by file extension, .gz or .zst]
-    --encrypt-to: string      # Encrypt to this age public key, or to the keys in this file; may be repeated. Other commands decrypt with --identity [default for a directory or a name ending in .age: the profile's recipients]
+    --encrypt-to: string      # Encrypt to this age public key, or to the keys in this file; may be repeated. Other commands decrypt with --identity [default: the profile's recipients]
+    --no-encrypt              # Write plain text, although the profile has recipients
     --tables: string          # Back up only these comma-separated tables; requires --format=sql
     --exclude-table: string   # Leave out this table, with its indexes and triggers; may be repeated. The backup is marked as partial
     --exclude-rows: string    # Leave out the rows of this table, but keep its definition; may be repeated. The backup is marked as partial
+    --keep-index: string      # Keep this search index in a partial backup, although it may have the text of excluded rows; may be repeated
     --file-mode: string       # Permissions of a local backup and its manifest, in octal, like 640 [default: 600]
     --limit-rate: string      # Store at most this much per second on average, like 10MB
     --node: string@"nu-complete rqctl node"            # Back up this node's data, which may be out of date [default: the leader's]
@@ -4376,13 +4379,15 @@ module completions {
   # Continuously archive a SQLite file, or all below a directory, while other programs write them
   export extern "rqctl archive watch" [
     --pattern: string         # Archive only the databases that match, like `*.db` or `tenants/**/main.db`; may be repeated
+    --skip-link: string       # Accept that the databases behind the symbolic links that match are not archived; may be repeated
     --restore                 # First restore every database that is archived but missing
-    --if-stale: string@"nu-complete rqctl archive watch if_stale" # What to do at the start if the archive has commits that a database lacks, as on an old volume
+    --if-stale: string@"nu-complete rqctl archive watch if_stale" # What to do at the start if the archive has commits that a database lacks, as on an old volume [default: restore if there is a command; otherwise archive only the other databases]
     --overlap                 # If another watcher is running on this volume, run the command at once, and archive when that watcher has exited
     --enable-wal              # Switch databases to WAL mode
     --metrics-addr: string    # Serve Prometheus metrics for each database at /metrics, without authentication
     --heartbeat-url: string   # Request this URL every minute while all is well [default: `RQ_HEARTBEAT_URL`, which keeps it out of ps]
-    --encrypt-to: string      # Encrypt to this age public key, or to the keys in this file; may be repeated. Requires --identity
+    --encrypt-to: string      # Encrypt to this age public key, or to the keys in this file; may be repeated. Requires --identity [default: the profile's recipients]
+    --no-encrypt              # Archive in plain text, although the profile has recipients
     --once                    # Archive the changes since the last run and exit, without pruning or restore tests
     --interval: string        # Interval between restore points while the database changes
     --levels: string          # Intervals between level 2 files, level 3 files, and snapshots

@@ -97,9 +97,54 @@ fn no_kind_of_search_index_keeps_excluded_words() {
         "CREATE TRIGGER fill AFTER INSERT ON tokens BEGIN INSERT INTO [G] VALUES (new.token); END";
     node.execute(&serde_json::json!([sql, "ANALYZE"]).to_string());
     assert_eq!(node.value("SELECT token FROM f"), "swordfish");
-    let flags = ["tokens", "a", "d", "e", "f"].map(|name| format!("--exclude-rows {name}"));
+    let flags =
+        ["tokens", "search", "a", "d", "e", "f"].map(|name| format!("--exclude-rows {name}"));
     desk.ok(&format!("rqctl backup create part.db {}", flags.join(" ")));
     desk.expect("grep -c swordfish part.db", 1, "0");
+}
+
+#[test]
+fn an_index_that_may_have_excluded_text_is_excluded_or_kept() {
+    let (desk, _node) = start();
+    desk.ok("rqsh -c \"CREATE TABLE posts (body); CREATE VIRTUAL TABLE both USING fts4(body);
+         CREATE VIRTUAL TABLE bare USING fts5(body, content='');
+         CREATE VIRTUAL TABLE of_posts USING fts5(body, content=posts);
+         CREATE VIRTUAL TABLE by_trigger USING fts5(body);
+         CREATE TRIGGER a AFTER INSERT ON tokens BEGIN INSERT INTO both VALUES (new.token); END;
+         CREATE TRIGGER b AFTER INSERT ON posts BEGIN
+             INSERT INTO both VALUES (new.body); INSERT INTO by_trigger VALUES (new.body); END;
+         INSERT INTO tokens VALUES ('swordfish'); INSERT INTO posts VALUES ('public');
+         INSERT INTO bare VALUES ('swordfish')\"");
+    for option in ["--exclude-rows", "--exclude-table"] {
+        let create = format!("rm -f b/*; rqctl backup create b/a.db --yes {option} tokens");
+        desk.expect(&create, 11, "may also be in search, both, bare. ");
+        assert_eq!(desk.ok("ls -A b"), "");
+
+        let create = format!("{create} --keep-index Search --exclude-rows both");
+        desk.expect(&create, 11, "may also be in bare. ");
+        desk.expect(&format!("{create} --keep-index bear"), 9, "no table named bear");
+        desk.ok(&format!("{create} --exclude-rows bare"));
+        desk.expect("grep -c swordfish b/a.db", 1, "0");
+        let kept = "sqlite3 b/a.db 'SELECT * FROM search, by_trigger'";
+        assert_eq!(desk.ok(kept), "hunter2|public");
+    }
+    desk.expect("rqctl backup create c.db --keep-index search", 2, "requires --exclude");
+}
+
+#[test]
+fn a_partial_backup_keeps_the_row_ids_and_the_journal_mode() {
+    let (desk, _node) = start();
+    desk.ok(
+        "rqsh -c \"CREATE TABLE documents (text); INSERT INTO documents (rowid, text) VALUES (7, 'a'), (9, 'b');
+         CREATE VIRTUAL TABLE words USING fts5(text, content=documents); INSERT INTO words (words) VALUES ('rebuild')\"",
+    );
+    for format in ["sqlite", "delete", "sql"] {
+        let create = format!("rqctl backup create --force --format {format}");
+        desk.ok(&format!("{create} full; {create} part {PARTIAL}"));
+        desk.ok("cmp -n 20 full part; rm -f out.db; rqctl restore run part --to out.db");
+        let search = r#"sqlite3 out.db "SELECT rowid, text FROM words WHERE words MATCH 'b'""#;
+        assert_eq!(desk.ok(search), "9|b", "{format}");
+    }
 }
 
 #[test]

@@ -55,6 +55,19 @@ fn the_watcher_is_silent_while_a_database_fails() {
 }
 
 #[test]
+fn the_watcher_is_silent_while_a_database_is_stale() {
+    let (url, requests) = monitor(200);
+    let desk = crate::watched_deploys::stale_volume();
+    watcher::create(&desk, &["b.db"]);
+    let process = watcher::start(&desk, &["--heartbeat-url", &url]);
+    watcher::wait_for(&process, "is stale");
+    wait("b.db is not archived", || watcher::archived(&desk, "b.db") == "b.db");
+    assert!(requests.recv_timeout(Duration::from_millis(1500)).is_err());
+    desk.ok("rm data/a.db*");
+    assert!(requests.recv_timeout(TIMEOUT).is_ok());
+}
+
+#[test]
 fn only_the_leader_sends_heartbeats() {
     let mut cluster = Cluster::builder(2).prepare();
     let monitors = [monitor(200), monitor(200)];

@@ -181,6 +181,9 @@ mod watcher;
 /// An application runs under `archive watch` as it does alone.
 mod watched_application;
 
+/// By default, the tools leave neither data nor passwords in plain text.
+mod secrets;
+
 /// `archive watch` on stale and shared volumes.
 mod watched_deploys;
 

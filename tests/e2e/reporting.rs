@@ -157,6 +157,8 @@ fn an_automatic_backup_is_not_named_as_if_it_were_encrypted() {
     fs::write(desk.path("backup.json"), config.to_string()).unwrap();
     desk.expect("rqd -check -auto-backup backup.json data", 1, "set -encrypt-to");
     desk.ok("rqctl backup keygen key > key.pub; rqd -check -auto-backup backup.json -encrypt-to key.pub data");
+    desk.expect("rqd -check -archive vault.age/ -identity key data", 1, "set -encrypt-to");
+    desk.ok("rqd -check -archive vault.age/ -identity key -encrypt-to key.pub data");
 }
 
 #[test]

@@ -137,10 +137,8 @@ fn advised_backups_are_encrypted_and_tested(site: &Site) {
     }
     home.retry("rqsh -c '.backup prod/backups/'");
     home.run("mv offline.key prod/backup.key && ! grep -r 'SQLite format' prod/backups");
-    home.retry("rqctl backup create prod/backups/plain.db --force -q 2> log");
-    home.run(
-        "grep 'plain.db is not encrypted' log && sqlite3 prod/backups/plain.db 'SELECT * FROM t'",
-    );
+    home.retry("rqctl backup create prod/backups/plain.db --force -q --no-encrypt");
+    home.run("sqlite3 prod/backups/plain.db 'SELECT * FROM t'");
     home.run(
         "rqctl backup keygen new.key > new.pub && ! rqctl profile set prod --encrypt-to new.key",
     );

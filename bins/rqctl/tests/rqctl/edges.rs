@@ -222,7 +222,9 @@ fn beginner_mistakes_are_accepted_or_explained() {
     let (home, server) = (home(), backup_server(http_response("200 OK", database(2))));
     for (line, code, said) in [
         ("restore copy", 2, "restore is followed by one of: plan, run"),
-        ("backup create me@vault:copy", 0, "is a local file name"),
+        ("backup create me@vault:copy", 2, "./me@vault:copy"),
+        ("backup create ./me@vault:copy", 0, ""),
+        ("backup create db@10:30", 0, ""),
         ("backup create copy --dry-run --node=9", 9, "no node"),
         ("backup create copy --fields=size", 3, "the change was made, but unknown field"),
         ("leader stepdown --yes -ojson --fields=id", 3, "the change was made, but unknown field"),

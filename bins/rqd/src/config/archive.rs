@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, path::Path, time::Duration};
 
 use rq_archive::{Archive, At, HEARTBEAT_INTERVAL, Settings, Tiers};
-use rq_blob::encryption::{Identities, Recipients};
+use rq_blob::encryption::{Identities, Recipients, is_named_as_encrypted};
 use rq_text::duration::{GoDuration, ambiguous_minutes};
 
 use super::{ConfigError, duration_or_never};
@@ -134,6 +134,11 @@ impl ArchiveConfig {
         {
             return Err(ConfigError::fatal(
                 "-encrypt-to needs -archive or -auto-backup; it does not encrypt the data directory, or backups that clients request",
+            ));
+        }
+        if self.recipients.is_empty() && is_named_as_encrypted(&cli.own.archive) {
+            return Err(ConfigError::fatal(
+                "the name of -archive ends in .age, but the archive would be in plain text: set -encrypt-to, or choose another name",
             ));
         }
         if self.restore.is_some() && !cli.services.auto_restore.is_empty() {

@@ -70,6 +70,17 @@ pub enum Error {
         "the file is less than a quarter of its last archived size. If it was lost and recreated, restore it first with rqctl restore run --to. If the new size is intended, run rqctl archive release"
     )]
     Shrunk,
+    /// A plain file may lack commits of the newest point, which its next point would supersede.
+    #[error(
+        "the file is stale: it may lack commits of tx{txid}, which was archived from another copy. To continue with the archived data, stop the application, and run the watcher with --if-stale restore. To continue with the file: {}",
+        rq_text::command_line(&["rqctl", "archive", "release", url.as_str()])
+    )]
+    Stale {
+        /// The location of the archive.
+        url: String,
+        /// The txid of the newest point.
+        txid: u64,
+    },
     /// Opening a plain file could create a WAL that its application cannot write.
     #[error(
         "the database belongs to user {user} and group {group}, and this process could create -wal and -shm files that make it read-only for them. Run the watcher with that user and group, or as root with CAP_CHOWN"
@@ -113,6 +124,7 @@ impl Error {
             self,
             Self::Foreign(_)
                 | Self::Shrunk
+                | Self::Stale { .. }
                 | Self::OtherOwner { .. }
                 | Self::Unencrypted
                 | Self::Format(_)

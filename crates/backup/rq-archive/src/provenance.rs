@@ -11,10 +11,12 @@ use std::{
 };
 
 use jiff::Timestamp;
-use rustix::fs::{XattrFlags, getxattr, setxattr};
+use rustix::fs::{XattrFlags, getxattr, removexattr, setxattr};
 use serde::{Deserialize, Serialize};
 
 const ANCESTOR_ATTRIBUTE: &str = "user.rq.restore-point";
+/// Marks a file that was found stale, because its next commit would hide that it was rolled back.
+const STALE_ATTRIBUTE: &str = "user.rq.stale";
 
 /// One copy of a database, at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -55,6 +57,15 @@ impl FileCopy {
             modified: modified.try_into().unwrap_or_default(),
             access: FileAccess { user: file.uid(), group: file.gid(), mode: file.mode() & 0o777 },
         })
+    }
+
+    /// Like [`Self::of`], but a file that is marked as stale continues no earlier copy.
+    pub(crate) fn to_compare(path: &Path) -> io::Result<Self> {
+        let mut copy = Self::of(path)?;
+        if getxattr(path, STALE_ATTRIBUTE, &mut [0_u8; 1][..]).is_ok() {
+            copy.modified = Timestamp::UNIX_EPOCH;
+        }
+        Ok(copy)
     }
 
     pub(crate) fn is_same_file(&self, other: &Self) -> bool {
@@ -98,4 +109,14 @@ pub(crate) fn record_ancestor(path: &Path, checksum: u64) {
         setxattr(path, ANCESTOR_ATTRIBUTE, &checksum.to_be_bytes(), XattrFlags::empty())
             .unwrap_or_default();
     }
+}
+
+/// Marks the file as stale, if the file system has extended attributes.
+pub(crate) fn mark_stale(path: &Path) {
+    setxattr(path, STALE_ATTRIBUTE, b"1", XattrFlags::empty()).unwrap_or_default();
+}
+
+/// Removes the mark of [`mark_stale`], if there is one.
+pub(crate) fn unmark_stale(path: &Path) {
+    removexattr(path, STALE_ATTRIBUTE).unwrap_or_default();
 }

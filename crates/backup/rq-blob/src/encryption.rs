@@ -69,6 +69,11 @@ pub fn is_encrypted(head: &[u8]) -> bool {
     head.starts_with(MAGIC) || head.starts_with(ARMOR)
 }
 
+/// Whether the last name in a path or URL promises encrypted data.
+pub fn is_named_as_encrypted(location: &str) -> bool {
+    crate::split_query(location).0.trim_end_matches('/').ends_with(SUFFIX)
+}
+
 /// The public keys to which data is encrypted. Without any, it stays unencrypted.
 #[derive(Clone, Default)]
 pub struct Recipients(Vec<(String, Arc<dyn age::Recipient + Send + Sync>)>);
@@ -242,6 +247,11 @@ impl Identities {
         let key = x25519::Identity::generate();
         let public = key.to_public().to_string();
         (format!("# public key: {public}\n{}\n", key.to_string().expose_secret()), public)
+    }
+
+    /// The public key of the last identity, which is the newest after a key rotation.
+    pub fn newest_recipient(&self) -> Option<&str> {
+        self.0.last().map(|(public, _)| public.as_str())
     }
 
     /// Whether one of them decrypts what is encrypted to `recipients`.

@@ -188,6 +188,12 @@ impl Context {
         Ok(flag.choice.or(self.settings()?.fk))
     }
 
+    /// Whether `--profile` or `RQ_PROFILE` selects a profile.
+    pub(crate) fn names_profile(&self) -> bool {
+        self.global.profile.is_some()
+            || std::env::var_os("RQ_PROFILE").is_some_and(|name| !name.is_empty())
+    }
+
     /// The identity file: from `--identity`, the profile or the environment.
     pub(crate) fn identity_file(&self) -> Option<PathBuf> {
         self.global.identity.clone().or_else(|| self.settings().ok()?.identity)
@@ -382,6 +388,7 @@ impl Context {
         let mut settings = flags.clone().expand_url().unwrap_or_else(|_| flags.clone());
         (settings.level, settings.store) = (None, None);
         settings.fk = None;
+        settings.encrypt_to.clear();
         if let Some(client) = &self.client {
             settings.hosts = vec![client.preferred_host().to_string()];
         }

@@ -10,6 +10,7 @@ use clap::builder::{
     PathBufValueParser, TryMapValueParser, TypedValueParser as _, ValueParserFactory,
 };
 use rq_blob::{Provider, split_query};
+use rq_terminal::failure::{Exit, Failure};
 use serde::{Serialize, Serializer};
 
 /// A stream, a local path or the URL of a store. It need not exist, and displays in the form that commands accept.
@@ -22,6 +23,20 @@ pub enum Location {
     Local(PathBuf),
     /// An object or a prefix. The URL keeps its parameters wherever it is passed or printed.
     Url(String),
+}
+
+/// Refuses a destination of the form `USER@HOST:PATH`, which would be written on this machine.
+pub(crate) fn refuse_scp_syntax(name: &str) -> Result<(), Failure> {
+    let Some((host, path)) = name.split_once(':') else { return Ok(()) };
+    let is_digit = |character: char| character.is_ascii_digit();
+    let is_time = host.ends_with(is_digit) && path.starts_with(is_digit);
+    if is_time || !host.contains('@') || host.contains('/') {
+        return Ok(());
+    }
+    let message = format!(
+        "{name} would be a local name; for another host, use sftp://USER@HOST/PATH, and for this one, ./{name}"
+    );
+    Err(Failure::new(Exit::Usage, message))
 }
 
 impl Location {

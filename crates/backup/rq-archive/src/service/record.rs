@@ -138,6 +138,11 @@ struct ChangedPages {
     pages: PageSet,
 }
 
+/// Whether a database is much smaller than its newest restore point.
+pub(super) fn has_shrunk(bytes: u64, archived_bytes: u64) -> bool {
+    bytes * 4 < archived_bytes
+}
+
 impl RecorderThreads {
     fn start(shared: &Arc<ServiceState>, claim: Claim) -> Self {
         let (recorder, chain) = Recorder::new(shared, claim, Retries::UntilAbandoned);
@@ -295,7 +300,7 @@ impl Recorder {
     /// Whether a database of this size is much smaller than the newest point. A plain file has no identity: if the application has
     /// recreated the file, the new one must not become the newest point.
     pub(super) fn has_shrunk(&self, bytes: u64) -> bool {
-        bytes * 4 < self.tip.sums.bytes()
+        has_shrunk(bytes, self.tip.sums.bytes())
     }
 
     /// Queues a restore point for `moment`. If `allows_shortcut`, also plans a higher-level file that is due, which the

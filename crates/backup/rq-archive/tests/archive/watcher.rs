@@ -19,6 +19,8 @@ fn options(fixture: &Fixture) -> WatchOptions {
         application: rq_archive::ApplicationUser::Unknown,
         settings: fixture.settings.clone(),
         takeover_delay: Duration::MAX,
+        skips_link: Arc::new(|_| false),
+        accepts_stale: true,
         report_supersession: Arc::new(|_, _| {}),
     }
 }

@@ -7,9 +7,60 @@ use std::{
 
 use rq_blob::{
     codec::{Digest, Hasher},
-    encryption::{Encrypting, Recipients},
+    encryption::{Encrypting, Identities, Recipients},
 };
 use rq_terminal::failure::{Exit, Failure};
+
+use crate::Context;
+
+/// The recipients of `--encrypt-to`, or else of the profile, unless the user wants plain text. Also
+/// returns the name of the profile, if the recipients come from there.
+///
+/// # Errors
+/// A key is invalid or unreadable, or the profile that the user has named is.
+pub(crate) fn chosen_recipients(
+    context: &Context,
+    encrypt_to: &[String],
+    wants_plain_text: bool,
+) -> Result<(Recipients, Option<String>), Failure> {
+    if wants_plain_text || !encrypt_to.is_empty() {
+        return Ok((recipients(encrypt_to)?, None));
+    }
+    let settings = match context.settings() {
+        Ok(settings) if !settings.encrypt_to.is_empty() => settings,
+        Err(failure) if context.names_profile() => return Err(failure),
+        // A watcher needs no settings, and may run as a user who cannot read them.
+        _ => return Ok((Recipients::default(), None)),
+    };
+
+    let profile = settings.profile.unwrap_or_default();
+    match recipients(&settings.encrypt_to) {
+        Ok(recipients) => Ok((recipients, Some(profile))),
+        Err(failure) => {
+            Err(Failure { message: format!("profile {profile}: {}", failure.message), ..failure })
+        }
+    }
+}
+
+/// The public keys for the data that a restore keeps. The undo must be able to read that data, so
+/// there are none unless the profile has both recipients and a readable identity.
+pub(crate) fn undo_recipients(context: &Context) -> Vec<String> {
+    let choose = || {
+        let settings = context.settings().ok().filter(|it| !it.encrypt_to.is_empty())?;
+        let of_profile = Identities::read(&settings.identity?).ok()?;
+        let configured = recipients(&settings.encrypt_to).unwrap_or_default();
+
+        // The recipients may lack the profile's own key, and the undo repeats any --identity.
+        let mut keys = configured.keys();
+        for identities in [of_profile, context.identities().ok()?] {
+            if !identities.can_read(&configured) {
+                keys.extend(identities.newest_recipient().map(str::to_owned));
+            }
+        }
+        Some(recipients(&keys).ok()?.keys())
+    };
+    choose().unwrap_or_default()
+}
 
 /// Parses the values of `--encrypt-to`.
 ///

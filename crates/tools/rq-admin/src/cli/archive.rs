@@ -168,12 +168,16 @@ pub struct ArchiveWatch {
     /// Archive only the databases that match, like `*.db` or `tenants/**/main.db`; may be repeated
     #[arg(long, value_name = "GLOB", value_parser = pattern)]
     pub pattern: Vec<String>,
+    /// Accept that the databases behind the symbolic links that match are not archived; may be repeated
+    #[arg(long, value_name = "GLOB", value_parser = pattern)]
+    pub skip_link: Vec<String>,
     /// First restore every database that is archived but missing
     #[arg(long)]
     pub restore: bool,
     /// What to do at the start if the archive has commits that a database lacks, as on an old volume
-    #[arg(long, value_name = "ACTION", default_value = "warn")]
-    pub if_stale: StaleAction,
+    /// [default: restore if there is a command; otherwise archive only the other databases]
+    #[arg(long, value_name = "ACTION")]
+    pub if_stale: Option<StaleAction>,
     /// If another watcher is running on this volume, run the command at once, and archive when that watcher has exited
     #[arg(long, conflicts_with = "once")]
     pub overlap: bool,
@@ -187,8 +191,12 @@ pub struct ArchiveWatch {
     #[arg(long, value_name = "URL")]
     pub heartbeat_url: Option<String>,
     /// Encrypt to this age public key, or to the keys in this file; may be repeated. Requires --identity
+    /// [default: the profile's recipients]
     #[arg(long, value_name = "RECIPIENT", value_delimiter = ',')]
     pub encrypt_to: Vec<String>,
+    /// Archive in plain text, although the profile has recipients
+    #[arg(long, conflicts_with = "encrypt_to")]
+    pub no_encrypt: bool,
     /// Archive the changes since the last run and exit, without pruning or restore tests
     #[arg(long)]
     pub once: bool,
@@ -209,7 +217,7 @@ pub struct ArchiveWatch {
 /// The value of `--if-stale`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum StaleAction {
-    /// Keep the database, and print the command that restores the newer data
+    /// Let the database supersede the archived commits, and print the command that restores them
     Warn,
     /// If the database is only behind, set it aside and restore it; otherwise exit with code 11. Implies --restore
     Restore,
@@ -220,7 +228,16 @@ pub enum StaleAction {
 impl ArchiveWatch {
     /// Whether missing databases are restored first.
     pub(crate) fn restores(&self) -> bool {
-        self.restore || self.if_stale == StaleAction::Restore || !self.command.is_empty()
+        self.restore || self.if_stale == Some(StaleAction::Restore) || !self.command.is_empty()
+    }
+
+    /// What is done about stale databases before archiving begins; `None` leaves them to the watcher.
+    pub(crate) fn stale_action(&self) -> Option<StaleAction> {
+        match self.if_stale {
+            None | Some(StaleAction::Warn) if self.command.is_empty() => None,
+            None => Some(StaleAction::Restore),
+            given => given,
+        }
     }
 }
 

@@ -122,9 +122,12 @@ pub struct BackupCreate {
     #[arg(long, value_parser = compression_parser(), value_name = "FORMAT", num_args = 0..=1, require_equals = true)]
     pub compress: Option<Option<Compression>>,
     /// Encrypt to this age public key, or to the keys in this file; may be repeated. Other commands decrypt with --identity
-    /// [default for a directory or a name ending in .age: the profile's recipients]
+    /// [default: the profile's recipients]
     #[arg(long, value_name = "RECIPIENT", value_delimiter = ',')]
     pub encrypt_to: Vec<String>,
+    /// Write plain text, although the profile has recipients
+    #[arg(long, conflicts_with = "encrypt_to")]
+    pub no_encrypt: bool,
     /// Back up only these comma-separated tables; requires --format=sql
     #[arg(long, value_delimiter = ',', value_name = "TABLES")]
     pub tables: Vec<String>,
@@ -134,6 +137,9 @@ pub struct BackupCreate {
     /// Leave out the rows of this table, but keep its definition; may be repeated. The backup is marked as partial
     #[arg(long, value_name = "TABLE", conflicts_with = "tables")]
     pub exclude_rows: Vec<String>,
+    /// Keep this search index in a partial backup, although it may have the text of excluded rows; may be repeated
+    #[arg(long, value_name = "TABLE", conflicts_with = "tables")]
+    pub keep_index: Vec<String>,
     /// Permissions of a local backup and its manifest, in octal, like 640 [default: 600]
     #[arg(long, value_name = "MODE", value_parser = file_mode)]
     pub file_mode: Option<u32>,

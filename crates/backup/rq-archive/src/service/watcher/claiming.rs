@@ -17,13 +17,13 @@ use super::{
     source::DatabaseStamp,
 };
 use crate::{
-    Error, FileCopy, Head, Leadership,
+    At, Error, FileCopy, Head, Leadership,
     head::HEAD,
-    provenance::{ancestor_of, record_ancestor},
+    provenance::{ancestor_of, mark_stale, record_ancestor, unmark_stale},
     service::{
         claim::{Claim, ClaimAttempt, claim},
         plain::enable_wal,
-        record::Recorder,
+        record::{Recorder, has_shrunk},
         upload::Retries,
     },
 };
@@ -206,7 +206,8 @@ impl WatchedFile {
     ) -> Result<bool, Error> {
         let Some(Comparison { file, point, decision }) = comparison else { return Ok(false) };
         match decision {
-            Decision::Claim | Decision::Supersede => return Ok(false),
+            Decision::Claim => return Ok(false),
+            Decision::Supersede => return self.refuse_if_stale(&file, &point).map(|()| false),
             Decision::Wait => {
                 lock(&self.schedule).life.apply(Event::Waited);
                 return Err(Error::Displaced);
@@ -226,6 +227,31 @@ impl WatchedFile {
         Ok(true)
     }
 
+    /// Refuses a file that lacks commits of the newest point when it is first compared.
+    fn refuse_if_stale(&self, file: &FileFacts, point: &PointFacts) -> Result<(), Error> {
+        if self.resources.options.accepts_stale || lock(&self.schedule).life.is_compared() {
+            return Ok(());
+        }
+
+        let archive = &self.shared.archive;
+        if file.copy.created.unwrap_or(file.copy.modified) > point.time {
+            // An application may delete a database, and then create another with the same name.
+            if archive.deleted()?.is_some() {
+                return Ok(());
+            }
+            // It may also have recreated a lost one.
+            let archived_bytes = archive.catalog()?.plan(At::Latest)?.point.database_bytes;
+            let bytes = self.plain.path.metadata().map_or(0, |file| file.len());
+            if has_shrunk(bytes, archived_bytes) {
+                return Err(Error::Shrunk);
+            }
+        }
+
+        mark_stale(&self.plain.path);
+        lock(&self.schedule).was_stale = true;
+        Err(Error::Stale { url: archive.to_string(), txid: point.txid })
+    }
+
     fn begin_session(
         self: &Arc<Self>,
         claim: Claim,
@@ -234,6 +260,7 @@ impl WatchedFile {
         let mut source = lock(&self.source);
         (source.recorded, source.may_be_new) = (None, !claim.was_released);
         drop(source);
+        unmark_stale(&self.plain.path);
         self.shared.archive.forget_deletion()?;
         let (recorder, chain) = Recorder::new(&self.shared, claim, Retries::ByCaller);
         let session = Arc::new(Session {

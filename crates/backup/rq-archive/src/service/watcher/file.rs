@@ -95,6 +95,8 @@ pub(super) struct Schedule {
     tasks: [TaskState; Task::ALL.len()],
     pub(super) session: Option<Arc<Session>>,
     pub(super) claimed_before: bool,
+    /// Whether the file has been refused because it is stale.
+    pub(super) was_stale: bool,
     pub(super) life: Life,
     /// The txid of the newest point at the last decision, and when that point was first seen.
     pub(super) newest_seen: Option<(u64, Instant)>,
@@ -130,7 +132,7 @@ impl WatchedFile {
         origin: Option<FileOrigin>,
         resources: &Arc<Resources>,
     ) -> Arc<Self> {
-        let found = FileCopy::of(&path).unwrap_or_default();
+        let found = FileCopy::to_compare(&path).unwrap_or_default();
         let origin = origin.unwrap_or_else(|| FileOrigin {
             bytes: path.metadata().map_or(0, |file| file.len()),
             ..FileOrigin::default()
@@ -151,6 +153,7 @@ impl WatchedFile {
                 tasks: Default::default(),
                 session: None,
                 claimed_before: false,
+                was_stale: false,
                 life: Life::new(shared.started, origin.baseline),
                 newest_seen: None,
                 next_decision: None,

@@ -58,6 +58,10 @@ pub struct WatchOptions {
     pub path: PathBuf,
     /// The databases at that path.
     pub selection: Selection,
+    /// Whether the databases behind the symbolic link with this relative path may stay unarchived.
+    pub skips_link: Arc<dyn Fn(&str) -> bool + Send + Sync>,
+    /// Whether a file that is stale when it is found may supersede the newest point.
+    pub accepts_stale: bool,
     /// Whether databases are switched to WAL mode.
     pub enables_wal: bool,
     /// The user who must remain able to write the databases.
@@ -134,6 +138,14 @@ impl WatchOptions {
     /// The relative paths of the databases. This process must not have opened any of them.
     pub fn find_databases(&self) -> Vec<String> {
         Scanner::default().scan(self, &|_| false)
+    }
+
+    /// A message for each symbolic link that leads to a database which would not be archived. This
+    /// process must not have opened any database.
+    pub fn find_linked_databases(&self) -> Vec<String> {
+        let mut scanner = Scanner::default();
+        scanner.scan(self, &|_| false);
+        scanner.link_errors().collect()
     }
 
     fn poll_interval(&self) -> Duration {
@@ -232,8 +244,8 @@ impl Watcher {
             .collect()
     }
 
-    /// A message for each directory or file that could not be searched for databases, and for each
-    /// WAL that was found without its database.
+    /// A message for each directory or file that could not be searched for databases, for each
+    /// link to a database that is not archived, and for each WAL without its database.
     pub fn search_errors(&self) -> Vec<String> {
         let orphans = self.orphaned_wals.iter().map(|path| {
             format!(

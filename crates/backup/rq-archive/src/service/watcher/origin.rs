@@ -66,7 +66,7 @@ impl FileOrigin {
         scratch: &Path,
         application: ApplicationUser,
     ) -> Result<Self, Error> {
-        let copy = FileCopy::of(path).map_err(Error::file(path))?;
+        let copy = FileCopy::to_compare(path).map_err(Error::file(path))?;
         check_sharing(path, application)?;
         let bytes = match wal_metadata(path) {
             Some(_) => WatchedDatabase::bytes_of(path, scratch)?,

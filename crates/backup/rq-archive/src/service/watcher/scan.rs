@@ -1,13 +1,16 @@
-//! Finds the SQLite databases below a directory, by their headers. Symbolic links are not followed.
+//! Finds the SQLite databases below a directory, by their headers.
+//!
+//! A database behind a symbolic link is reported instead of archived: the link may lead to the data
+//! of another user, and a restore could not bring the link back.
 //!
 //! A directory is listed again only if it has changed. A known database is never opened here, because closing a
 //! descriptor would drop this process's SQLite locks.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io::{self, ErrorKind, Read as _},
-    path::Path,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -29,6 +32,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 pub(super) struct Scanner {
     /// The listings by relative path, which is empty or ends with `/`.
     listings: BTreeMap<String, Listing>,
+    /// The links that lead to unarchived databases, by relative path, each with one such database.
+    linked: BTreeMap<String, PathBuf>,
     next_scan: Option<Instant>,
 }
 
@@ -37,6 +42,8 @@ struct Listing {
     /// The directory's attributes and the time of the listing, if the listing can be reused.
     taken: Option<(FileStamp, Instant)>,
     directories: Vec<String>,
+    /// The symbolic links to directories.
+    links: Vec<String>,
     /// The files that may still become databases.
     candidates: Vec<String>,
     errors: Vec<String>,
@@ -58,7 +65,21 @@ impl Scanner {
     }
 
     pub(super) fn errors(&self) -> Vec<String> {
-        self.listings.values().flat_map(|listing| &listing.errors).cloned().collect()
+        let errors = self.listings.values().flat_map(|listing| &listing.errors);
+        errors.cloned().chain(self.link_errors()).collect()
+    }
+
+    pub(super) fn link_errors(&self) -> impl Iterator<Item = String> {
+        self.linked.iter().map(|(link, database)| {
+            // The wildcard stands for the characters that a pattern cannot have.
+            let pattern = format!("/{}", link.replace(['[', '{', '\\'], "?"));
+            format!(
+                "{link} is a symbolic link, so {} is not archived. Replace the link with a bind mount, \
+                 or give its target a watcher of its own and add {}",
+                database.display(),
+                rq_text::command_line(&["--skip-link", &pattern])
+            )
+        })
     }
 
     /// Returns the relative paths of the databases that are not known yet.
@@ -71,44 +92,100 @@ impl Scanner {
             let is_new = !is_known("") && options.path.metadata().is_ok_and(|file| file.len() > 0);
             return Vec::from_iter(is_new.then(String::new));
         };
-        let (began, mut earlier) = (Instant::now(), std::mem::take(&mut self.listings));
-        let (mut found, mut pending) = (Vec::new(), vec![String::new()]);
-        while let Some(prefix) = pending.pop() {
+        let began = Instant::now();
+        let mut earlier = std::mem::take(&mut self.listings);
+        self.linked.clear();
+        let mut found = Vec::new();
+        let mut visited = BTreeSet::new();
+
+        // Each directory comes with the first link on the way to it, if there is one.
+        let mut pending = vec![(String::new(), None::<String>)];
+        while let Some((prefix, link)) = pending.pop() {
             let path = options.path.join(&prefix);
-            let stamp = FileStamp::of(&path).ok().filter(FileStamp::is_settled);
-            let is_current = |listing: &Listing| {
-                listing.errors.is_empty()
-                    && listing.taken.is_some_and(|(taken, time)| {
-                        Some(taken) == stamp && time.elapsed() < LISTING_LIFETIME
-                    })
-            };
-            let mut listing = earlier.remove(&prefix).filter(is_current).unwrap_or_else(|| {
-                let mut listing = Listing { taken: stamp.zip(Some(began)), ..Listing::default() };
-                if let Err(error) =
-                    listing.read(&path, &prefix, &|name| !is_known(name) && is_selected(name))
-                {
-                    listing.record_error(&path, &error);
+            if let Some(link) = &link {
+                let is_unexplored = path.canonicalize().is_ok_and(|target| {
+                    !target.starts_with(&options.path) && visited.insert((link.clone(), target))
+                });
+                if !is_unexplored || self.linked.contains_key(link) || (options.skips_link)(link) {
+                    continue;
                 }
-                listing
-            });
+            }
+
+            let is_wanted = |name: &str| !is_known(name) && is_selected(name);
+            let mut listing = Listing::renew(earlier.remove(&prefix), &path, &prefix, &is_wanted);
             for name in std::mem::take(&mut listing.candidates) {
                 let path = options.path.join(&name);
-                match examine(&path) {
-                    Ok(FileKind::Database) => found.push(name),
-                    Ok(FileKind::Undecided) => listing.candidates.push(name),
+                let link = link.as_ref().or(path.is_symlink().then_some(&name));
+                let kind = match link {
+                    Some(link) => Ok(self.examine_linked(options, link, &path)),
+                    None => examine(&path),
+                };
+                match kind {
+                    Ok(FileKind::Database) if link.is_none() => found.push(name),
+                    Ok(FileKind::Database | FileKind::Undecided) => listing.candidates.push(name),
                     Ok(FileKind::Other) => {}
                     Err(error) => listing.record_error(&path, &error),
                 }
             }
-            pending.extend_from_slice(&listing.directories);
+
+            if link.is_some() {
+                // A link may lead to the files of other users, which are not the application's data.
+                listing.errors.clear();
+            }
+            pending.extend(listing.directories.iter().map(|name| (name.clone(), link.clone())));
+            for name in &listing.links {
+                pending.push((format!("{name}/"), Some(link.as_ref().unwrap_or(name).clone())));
+            }
             self.listings.insert(prefix, listing);
         }
         self.next_scan = Some(Instant::now() + PAUSE_MAX.min(began.elapsed() * PAUSE_FACTOR));
         found
     }
+
+    /// Examines a file behind `link`, and records the link if the file is an unarchived database.
+    fn examine_linked(&mut self, options: &WatchOptions, link: &str, path: &Path) -> FileKind {
+        let Ok(target) = path.canonicalize() else { return FileKind::Undecided };
+        let own_name = target.strip_prefix(&options.path).ok().and_then(Path::to_str);
+        let is_archived = own_name.is_some_and(|name| match &options.selection {
+            Selection::Directory(is_selected) => is_selected(name),
+            Selection::File => false,
+        });
+        if is_archived || !target.is_file() || (options.skips_link)(link) {
+            return FileKind::Other;
+        }
+
+        let kind = examine(&target).unwrap_or(FileKind::Other);
+        if matches!(kind, FileKind::Database) {
+            self.linked.entry(link.to_owned()).or_insert(target);
+        }
+        kind
+    }
 }
 
 impl Listing {
+    /// Returns the `earlier` listing if it is still valid, and otherwise lists the directory.
+    fn renew(
+        earlier: Option<Self>,
+        directory: &Path,
+        prefix: &str,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Self {
+        let stamp = FileStamp::of(directory).ok().filter(FileStamp::is_settled);
+        let is_current = |listing: &Self| {
+            listing.errors.is_empty()
+                && listing.taken.is_some_and(|(taken, time)| {
+                    Some(taken) == stamp && time.elapsed() < LISTING_LIFETIME
+                })
+        };
+        earlier.filter(is_current).unwrap_or_else(|| {
+            let mut listing = Self { taken: stamp.zip(Some(Instant::now())), ..Self::default() };
+            if let Err(error) = listing.read(directory, prefix, is_wanted) {
+                listing.record_error(directory, &error);
+            }
+            listing
+        })
+    }
+
     fn read(
         &mut self,
         directory: &Path,
@@ -119,12 +196,15 @@ impl Listing {
             let entry = entry?;
             let Ok(kind) = entry.file_type() else { continue };
             let name = format!("{prefix}{}", entry.file_name().display());
-            let is_skipped = is_auxiliary(&name, kind.is_dir());
-            if is_skipped || !(kind.is_dir() || kind.is_file() && is_wanted(&name)) {
+            let is_directory = kind.is_dir() || kind.is_symlink() && entry.path().is_dir();
+            let may_be_file = kind.is_file() || kind.is_symlink();
+            let is_skipped = is_auxiliary(&name, is_directory);
+            if is_skipped || !(is_directory || may_be_file && is_wanted(&name)) {
                 continue;
             }
             if entry.file_name().to_str().is_none() {
-                if kind.is_dir() || matches!(examine(&entry.path()), Ok(FileKind::Database)) {
+                let is_database = || matches!(examine(&entry.path()), Ok(FileKind::Database));
+                if kind.is_dir() || kind.is_file() && is_database() {
                     self.record_error(
                         &entry.path(),
                         &io::Error::other("the name is not UTF-8; rename it"),
@@ -132,6 +212,8 @@ impl Listing {
                 }
             } else if kind.is_dir() {
                 self.directories.push(format!("{name}/"));
+            } else if is_directory {
+                self.links.push(name);
             } else {
                 self.candidates.push(name);
             }

@@ -9,7 +9,7 @@ use rq_sqlite::TrackedSnapshot;
 use rq_sync::lock;
 
 use super::{
-    file::{Session, Task, WatchedFile},
+    file::{Schedule, Session, Task, WatchedFile},
     life::Event,
     source::{DatabaseStamp, Source},
 };
@@ -269,11 +269,11 @@ impl WatchedFile {
                     session.uploads.advance(&mut chain)?;
                 }
             }
-            let (archive, claimed_before) =
-                (&self.shared.archive, lock(&self.schedule).claimed_before);
+            let archive = &self.shared.archive;
+            let Schedule { claimed_before, was_stale, .. } = *lock(&self.schedule);
             let is_own = archive.head()?.is_some_and(|(head, _)| {
                 head.owner == self.plain.owner()
-                    && (!claimed_before || head.process == self.shared.started)
+                    && if claimed_before { head.process == self.shared.started } else { !was_stale }
             });
             if is_own { archive.record_deletion() } else { Ok(()) }
         };

@@ -144,6 +144,7 @@ fn failure(archive: &Archive, error: &Error) -> Failure {
         | Error::ClaimPending(_)
         | Error::Misdated(_)
         | Error::Shrunk
+        | Error::Stale { .. }
         | Error::OtherOwner { .. }
         | Error::Unencrypted
         | Error::Fenced

@@ -28,6 +28,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::{
+    encryption::{announce_encryption, warn_about_plaintext},
     exclude::{self, BackupContent},
     job,
 };
@@ -35,7 +36,7 @@ use crate::{
     Context, Location,
     backup::{
         catalog::{self, Compression, Exclusions, Manifest},
-        encryptor::{Encryptor, recipients},
+        encryptor::{Encryptor, chosen_recipients, recipients},
         inspector::{Digest, Inspected, Inspector, Kind},
         integrity::check_integrity,
         output::BackupOutput,
@@ -45,6 +46,7 @@ use crate::{
     cli::{BackupCreate, BackupFileFormat},
     cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
     commands::cron::{self, JobOutput},
+    location::refuse_scp_syntax,
     rqlite::RqliteNode,
     store_timeout,
 };
@@ -64,10 +66,14 @@ pub async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failur
     let destination = context.locate(&args.destination);
     let label = destination.bare();
     let work = Box::pin(async {
-        let encrypt_to = chosen_recipients(context, args)?;
-        let args = &BackupCreate { destination, encrypt_to, ..args.clone() };
+        refuse_scp_syntax(&label)?;
+        let (keys, profile) = chosen_recipients(context, &args.encrypt_to, args.no_encrypt)?;
+        let args = &BackupCreate { destination, encrypt_to: keys.keys(), ..args.clone() };
         let params = params(args)?;
         warn_about_name(args);
+        if let Some(profile) = &profile {
+            announce_encryption(context, &args.destination, profile);
+        }
         if context.global.dry_run {
             return plan(context, args, &params).await.map(|()| JobOutput::default());
         }
@@ -76,50 +82,16 @@ pub async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failur
     cron::run(context, &args.cron, &job::describe(&label), work).await
 }
 
-/// The public keys of `--encrypt-to`, or else the profile's. Those do not apply to a name that promises a plain file.
-fn chosen_recipients(context: &Context, args: &BackupCreate) -> Result<Vec<String>, Failure> {
-    let may_encrypt = catalog::is_directory(&args.destination)
-        || args.destination.bare().ends_with(encryption::SUFFIX);
-    // Invalid settings fail the backup later, when it connects.
-    match context.settings().ok().filter(|_| may_encrypt && args.encrypt_to.is_empty()) {
-        None => Ok(recipients(&args.encrypt_to)?.keys()),
-        Some(settings) => recipients(&settings.encrypt_to).map(|it| it.keys()).map_err(|failure| {
-            let profile = settings.profile.unwrap_or_default();
-            Failure { message: format!("profile {profile}: {}", failure.message), ..failure }
-        }),
-    }
-}
-
-/// Warns if the backup at `path` is not encrypted, but others in its directory are.
-async fn warn_about_plaintext(args: &BackupCreate, path: &Location) {
-    if !args.encrypt_to.is_empty() || path.is_stream() {
-        return;
-    }
-    let Ok(directory) = catalog::Directory::of(&path.parent()) else {
-        return;
-    };
-    let is_encrypted_backup = |name: &str| {
-        let backup =
-            name.strip_suffix(catalog::SUFFIX).or(catalog::time_in_name(name).map(|_| name));
-        backup.is_some_and(|it| it.ends_with(encryption::SUFFIX))
-    };
-    // A key that may only create objects cannot list them.
-    if directory.entries().await.is_ok_and(|all| all.iter().any(|it| is_encrypted_backup(&it.name)))
-    {
-        warn(&format!(
-            "{path} is not encrypted, unlike other backups there. Use --encrypt-to, which rqctl profile set can save"
-        ));
-    }
-}
-
 /// Backs the database up into a local directory, even if it is damaged, and returns the backup's path.
 pub(in crate::commands) async fn save_unchecked(
     context: &Context,
     client: &Client,
     directory: PathBuf,
+    encrypt_to: Vec<String>,
 ) -> Result<Location, Failure> {
     let args = BackupCreate {
         destination: Location::Local(directory),
+        encrypt_to,
         no_check: true,
         ..BackupCreate::default()
     };
@@ -133,19 +105,13 @@ pub(in crate::commands) async fn save_unchecked(
     finish(target, &path, false, &manifest).await.map(|()| path)
 }
 
-/// Warns about a misleading file name: `.sql` for a SQLite file, or `USER@HOST:FILE` as for `scp`.
+/// Warns if a SQLite file gets the extension `.sql`.
 fn warn_about_name(args: &BackupCreate) {
     let name = &args.destination.bare();
     if Path::new(plain_name(name)).extension().is_some_and(|it| it == "sql")
         && args.format != BackupFileFormat::Sql
     {
         warn(&format!("{name} will be a SQLite file; use --format=sql for a SQL dump"));
-    }
-    if name.split_once(':').is_some_and(|(before, _)| before.contains('@') && !before.contains('/'))
-    {
-        warn(&format!(
-            "{name} is a local file name; to write to another host, use sftp://USER@HOST/PATH, or rqctl backup create - | ssh HOST 'cat > FILE'"
-        ));
     }
 }
 
@@ -334,7 +300,9 @@ pub(super) async fn download(
     let mut content = if exclusions.is_empty() {
         BackupContent::Response(Box::new(response))
     } else {
-        let reducing = exclude::reduce(response, exclusions, kind, compression(args), progress);
+        let kept = args.keep_index.clone();
+        let reducing =
+            exclude::reduce(response, exclusions, kept, kind, compression(args), progress);
         let (reduced, downloaded) = Box::pin(reducing).await?;
         compare_checksums(&downloaded, &metadata)?;
         metadata.sha256 = None;
@@ -461,7 +429,7 @@ pub async fn find_tables(client: &Client, wanted: &[String]) -> Result<Vec<Strin
         Ok(rows) => rows,
         Err(Failure { exit: Exit::Unauthorized, .. }) => {
             warn(
-                "the table names cannot be checked without the query permission; a misspelled table is left out",
+                "the table names cannot be checked without the query permission; a server before 0.12.0 leaves a misspelled table out",
             );
             return Ok(wanted.to_vec());
         }
@@ -638,7 +606,11 @@ pub(super) fn params(args: &BackupCreate) -> Result<Params, Failure> {
     if !args.tables.is_empty() && args.format != BackupFileFormat::Sql {
         return Err(Failure::new(Exit::Usage, "--tables requires --format=sql"));
     }
-    if args.encrypt_to.is_empty() && args.destination.bare().ends_with(encryption::SUFFIX) {
+    if !args.keep_index.is_empty() && Exclusions::of(args).is_empty() {
+        let message = "--keep-index requires --exclude-table or --exclude-rows";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    if args.encrypt_to.is_empty() && encryption::is_named_as_encrypted(&args.destination.bare()) {
         return Err(Failure::new(
             Exit::Usage,
             "the name ends in .age, but there is no --encrypt-to",

@@ -74,6 +74,7 @@ pub(super) fn whole_database(params: Params) -> Params {
 pub(super) async fn reduce(
     mut response: Response,
     exclusions: Exclusions,
+    kept_indexes: Vec<String>,
     kind: Kind,
     compression: Compression,
     mut progress: Progress,
@@ -91,13 +92,16 @@ pub(super) async fn reduce(
     let _phase = Phase::begin("removing the excluded data");
     let checksum = inspector.finish(Kind::Sqlite)?.checksum;
     let reducing = in_thread(move |_| {
-        rq_sqlite::exclude(&database, &exclusions.tables, &exclusions.rows).map_err(|error| {
-            match error {
-                ExcludeError::NoTable { .. } => Failure::new(Exit::NotFound, error.to_string()),
-                ExcludeError::NeedsExtension(_) | ExcludeError::Sqlite(_) => {
-                    Failure::new(Exit::Failed, format!("no backup was made {exclusions}: {error}"))
+        let Exclusions { tables, rows } = &exclusions;
+        rq_sqlite::exclude(&database, tables, rows, &kept_indexes).map_err(|error| {
+            let exit = match error {
+                ExcludeError::NoTable { .. } => {
+                    return Failure::new(Exit::NotFound, error.to_string());
                 }
-            }
+                ExcludeError::UndecidedIndexes(_) => Exit::Refused,
+                ExcludeError::NeedsExtension(_) | ExcludeError::Sqlite(_) => Exit::Failed,
+            };
+            Failure::new(exit, format!("no backup was made {exclusions}: {error}"))
         })?;
         encode(&database, kind, compression).map_err(|error| scratch_error(&error))
     });

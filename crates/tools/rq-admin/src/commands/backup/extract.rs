@@ -2,10 +2,11 @@
 
 use std::{
     fs::File,
-    io::{Read as _, Seek as _},
+    io::Read as _,
     path::{Path, PathBuf},
 };
 
+use rq_blob::{codec, encryption::Identities};
 use rq_client::Client;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -17,6 +18,7 @@ use crate::{
     Context, Location,
     backup::{
         catalog,
+        encryptor::undo_recipients,
         inspector::Kind,
         integrity::{scratch, write_database},
         output::BackupOutput,
@@ -46,6 +48,7 @@ pub(in crate::commands) async fn save_tables(
         destination: Location::Local(directory),
         format: BackupFileFormat::Sql,
         tables: tables.clone(),
+        encrypt_to: undo_recipients(context),
         no_check: true,
         is_extract: true,
         ..BackupCreate::default()
@@ -62,22 +65,30 @@ pub(in crate::commands) async fn save_tables(
     let _phase = Phase::begin("checking the saved tables");
     let temporary = scratch()?;
     let database = temporary.path().join("database");
-    in_thread(move |_| check(&dump, &database, &tables)).await??;
+    let identities =
+        if args.encrypt_to.is_empty() { Identities::default() } else { context.identities()? };
+    in_thread(move |_| check(&dump, &identities, &database, &tables)).await??;
     finish(target, &path, false, &manifest).await.map(|()| path)
 }
 
 /// Reads the dump as a restore of its tables would, into the new file `database`.
-fn check(dump: &Path, database: &Path, tables: &[String]) -> Result<(), Failure> {
+fn check(
+    dump: &Path,
+    identities: &Identities,
+    database: &Path,
+    tables: &[String],
+) -> Result<(), Failure> {
     let invalid = |reason: String| Failure::new(Exit::Invalid, format!("{NAME} {reason}"));
-    let mut file = File::open(dump).map_err(|error| catalog::unreadable(NAME, &error))?;
+    let unreadable = |error| catalog::unreadable(NAME, &error);
+    let file = File::open(dump).map_err(unreadable)?;
+    let (mut rest, _) = codec::decode(file, identities).map_err(unreadable)?;
     let mut head = Vec::new();
-    let read = (&file).take(HEAD_BYTES).read_to_end(&mut head).and_then(|_| file.rewind());
-    read.map_err(|error| catalog::unreadable(NAME, &error))?;
+    (&mut rest).take(HEAD_BYTES).read_to_end(&mut head).map_err(unreadable)?;
     // A dump without the rowids cannot restore the tables exactly.
     if rq_sqlite::extracted_tables(&head).is_none() {
         return Err(invalid("lacks the rowids".to_owned()));
     }
-    write_database(NAME, Kind::Sql, &mut file, database)?;
+    write_database(NAME, Kind::Sql, &mut head.as_slice().chain(rest), database)?;
     let counted = rq_sqlite::count_rows_of(database, tables)
         .map_err(|error| invalid(format!("cannot be restored: {error}")))?;
     for table in tables {

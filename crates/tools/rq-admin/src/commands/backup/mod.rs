@@ -4,6 +4,7 @@ mod age;
 mod compare;
 mod create;
 mod drill;
+mod encryption;
 mod exclude;
 mod extract;
 mod inventory;

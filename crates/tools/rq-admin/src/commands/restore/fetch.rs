@@ -31,8 +31,9 @@ pub async fn fetch_database(
             .map_err(|it| Failure { message: format!("{} with --from", it.message), ..it })?,
         (None, None) => {
             let scratch = scratch()?;
+            let directory = scratch.path().to_owned();
             let database =
-                save_unchecked(context, &context.client()?, scratch.path().to_owned()).await?;
+                save_unchecked(context, &context.client()?, directory, Vec::new()).await?;
             return Ok((scratch, OsString::from(database).into(), "the cluster".to_owned()));
         }
     };

@@ -32,9 +32,10 @@ use self::{
 use super::store::{blocking, location, open_at};
 use crate::{
     Context,
-    backup::{encryptor::recipients, spool::in_thread},
-    cli::{ArchiveWatch, StaleAction},
+    backup::{encryptor::chosen_recipients, spool::in_thread},
+    cli::ArchiveWatch,
     counted,
+    location::refuse_scp_syntax,
 };
 
 /// The time limit for archiving the last changes at shutdown.
@@ -67,6 +68,7 @@ pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<u8, 
     let options = target::resolve(args, &archive, context.global.identity.clone())
         .await
         .map_err(not_started)?;
+    target::refuse_linked_databases(&options).await.map_err(not_started)?;
     // Fail at once on a wrong bucket or key. Later outages of the store are tolerated.
     blocking(&archive, Archive::proof).await.map_err(not_started)?;
     if let Some(problem) = &args.keep.problem {
@@ -113,9 +115,9 @@ async fn prepare(
     options: &WatchOptions,
 ) -> Result<Watcher, Failure> {
     let mut origins = BTreeMap::new();
-    if !args.command.is_empty() || args.if_stale != StaleAction::Warn {
-        origins = stale::check(archive, options, args.if_stale, context.global.identity.as_deref())
-            .await?;
+    if let Some(action) = args.stale_action() {
+        origins =
+            stale::check(archive, options, action, context.global.identity.as_deref()).await?;
     }
     if args.restores() {
         origins.extend(
@@ -201,15 +203,30 @@ async fn run(
 }
 
 async fn open(context: &Context, args: &ArchiveWatch) -> Result<Archive, Failure> {
-    if args.url.split_once(':').is_some_and(|(host, _)| host.contains('@') && !host.contains('/')) {
-        let advice = "for another host, use sftp://USER@HOST/PATH";
-        terminal::warn(&format!("{} is a local directory; {advice}", args.url));
+    refuse_scp_syntax(&args.url)?;
+    let (recipients, profile) = chosen_recipients(context, &args.encrypt_to, args.no_encrypt)?;
+    if recipients.is_empty() && rq_blob::encryption::is_named_as_encrypted(&args.url) {
+        return Err(Failure::new(
+            Exit::Usage,
+            "the name ends in .age, but there is no --encrypt-to",
+        ));
     }
+
     let archive = open_at(context, &location(context, Some(&args.url)).await?)?;
-    let archive = archive.with_keys(recipients(&args.encrypt_to)?, context.identities()?);
+    let archive = archive.with_keys(recipients, context.identities()?);
     if !archive.can_read_own_files() {
-        let message = "--encrypt-to needs --identity with the private key of one of the recipients, to continue the archive and to test restores";
+        let need = "needs --identity with the private key of one of the recipients, to continue the archive and to test restores";
+        let message = match profile {
+            None => format!("--encrypt-to {need}"),
+            Some(profile) => format!(
+                "the encryption of the profile {profile} {need}; for an archive in plain text, use --no-encrypt"
+            ),
+        };
         return Err(Failure::new(Exit::Usage, message));
+    }
+    if let Some(profile) = profile {
+        context
+            .say(&format!("the archive is encrypted to the recipients of the profile {profile}"));
     }
     Ok(archive)
 }

@@ -13,8 +13,11 @@ use rq_terminal::failure::{Exit, Failure};
 
 use super::stale::warn_of_supersession;
 use crate::{
-    backup::catalog::{is_directory, unreadable},
-    cli::ArchiveWatch,
+    backup::{
+        catalog::{is_directory, unreadable},
+        spool::in_thread,
+    },
+    cli::{ArchiveWatch, StaleAction},
     commands::archive::{
         store::{blocking, find_catalog},
         tree_restore::is_missing,
@@ -75,9 +78,12 @@ pub(super) async fn resolve(
         spool_bytes: SPOOL_BYTES,
         scratch,
     };
+    let skipped_links = Patterns::new(&args.skip_link);
     Ok(WatchOptions {
         path,
         selection,
+        skips_link: Arc::new(move |name| skipped_links.matches(name.as_bytes())),
+        accepts_stale: args.if_stale == Some(StaleAction::Warn),
         enables_wal: args.enable_wal,
         application: application_user(args),
         settings,
@@ -86,6 +92,13 @@ pub(super) async fn resolve(
             warn_of_supersession(path, point, identity.as_deref());
         }),
     })
+}
+
+/// Fails if a symbolic link leads to a database that would not be archived.
+pub(super) async fn refuse_linked_databases(options: &WatchOptions) -> Result<(), Failure> {
+    let options = options.clone();
+    let refusals = in_thread(move |_| options.find_linked_databases()).await?;
+    if refusals.is_empty() { Ok(()) } else { Err(Failure::new(Exit::Refused, refusals.join("\n"))) }
 }
 
 /// The archive that a watcher of its directory has made for `file`. A new archive at `root` would hide all such archives.

@@ -25,7 +25,7 @@ use self::{
 };
 use crate::{
     Context, Location,
-    backup::catalog,
+    backup::{catalog, encryptor::undo_recipients},
     cli::ArchiveUrl,
     cluster::{Cluster, MemberStatus, wait_for_long_write},
     commands::{
@@ -399,7 +399,8 @@ impl UndoPlan {
             let space = directory.check_space(self.database_bytes);
             space.map_err(|problem| Failure::new(Exit::Failed, problem.reason))?;
         }
-        save_unchecked(context, client, directory.path.clone()).await.map(SavedPlace::Backup)
+        let keys = undo_recipients(context);
+        save_unchecked(context, client, directory.path.clone(), keys).await.map(SavedPlace::Backup)
     }
 }
 
