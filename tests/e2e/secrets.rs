@@ -156,7 +156,7 @@ fn a_password_is_sent_only_after_the_host_has_accepted_plain_http() {
     fs::write(desk.path("users.json"), users).unwrap();
     let node = Node::builder().flags(["-auth", &desk.name("users.json")]).start();
     let port = node.http_addr().rsplit_once(':').unwrap().1.parse().unwrap();
-    for command in ["rqsh -c 'CREATE TABLE t (v)'", "rqctl backup create a.db"] {
+    for command in ["rqsh -c 'CREATE TABLE t (v)'", "rqctl bench --duration 1s --yes"] {
         let (code, output) = run(command, port);
         assert_eq!(code, 0, "{output}");
     }

@@ -57,7 +57,9 @@ async fn compared(context: &Context, args: &BenchLoad) -> Result<(), Failure> {
     }
     // Direct connections need each host's scheme confirmed. The load reports a host that fails.
     for host in client.hosts() {
-        drop(client.for_member(host.clone())?.send(Request::get("/health")).await);
+        if !host.is_https() && client.direct(host)?.is_none() {
+            drop(client.for_member(host.clone())?.send(Request::get("/health")).await);
+        }
     }
     if args.queue {
         check_queue(&client).await?;
