@@ -40,12 +40,19 @@ groups:
           summary: "{{ $labels.instance }} is not ready to serve requests"
           description: "Run rqctl status for the cause."
       - alert: RqImpaired
-        expr: rq_impaired{kind!~"damaged|slow_entry|settings_differ|wal_held|upgrading"} == 1
+        expr: rq_impaired{kind!~"damaged|slow_entry|settings_differ|wal_held|upgrading|overloaded"} == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is impaired: {{ $labels.kind }}"
           description: "Run rqctl status for details and the next step."
+      - alert: RqOverloaded
+        expr: avg_over_time(rq_impaired{kind="overloaded"}[5m]) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Requests on {{ $labels.instance }} wait for more than a second"
+          description: "Run rqctl status or rqctl top for the statement that causes the overload."
       - alert: RqLinkBroken
         # The links to a node that is down are broken too. RqNodeDown or RqNodeMissing reports that.
         expr: >-

@@ -208,6 +208,9 @@ mod setup;
 /// Cluster operations with `rqctl`.
 mod operator;
 
+/// More requests than a cluster can run.
+mod overload;
+
 /// The OpenAPI description, compared with real responses.
 mod openapi;
 

@@ -138,6 +138,16 @@ tests:
         exp_samples:
           - { labels: '{alertname="RqVoterLags"}', value: 1 }
           - { labels: '{alertname="RqNoSpaceForSnapshot",instance="b"}', value: 1 }
+  - name: one node is overloaded, and another was for a moment
+    interval: 1m
+    input_series:
+      - { series: 'rq_impaired{job="rq",instance="a",kind="overloaded"}', values: 1+0x20 }
+      - { series: 'rq_impaired{job="rq",instance="b",kind="overloaded"}', values: 0+0x18 1 1 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertname=~"RqOverloaded|RqImpaired",alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="RqOverloaded",instance="a"}', value: 1 }
   - name: one read replica is offline, and the link to another is broken
     interval: 1m
     input_series:

@@ -32,6 +32,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "small_memory::relayed_requests", need, run: relayed_requests },
         Suite { name: "small_memory::compressed_uploads", need, run: compressed_uploads },
         Suite { name: "small_memory::reads_yield_to_writes", need, run: reads_yield_to_writes },
+        Suite { name: "small_memory::a_burst_of_reads", need, run: a_burst_of_reads },
     ]
 }
 
@@ -447,4 +448,31 @@ fn rehearsed_undos() {
     let output = rehearse.output().unwrap();
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(report.contains("Undo could not") && report.contains("too large"), "{output:?}");
+}
+
+fn a_burst_of_reads() {
+    let container = Container::create().unwrap();
+    let node = container.node().start();
+    let fill = "CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 8000) \
+                SELECT printf('%0100d', i) AS a FROM n";
+    node.execute(&json!([fill]).to_string());
+
+    let pipeline =
+        json!({ "requests": [{ "type": "execute", "stmt": { "sql": "SELECT * FROM t" } }] });
+    let requests = [
+        Request::post("/db/query", r#"["SELECT * FROM t"]"#),
+        Request::post("/v2/pipeline", pipeline.to_string()),
+    ];
+    for request in &requests {
+        thread::scope(|scope| {
+            for _ in 0..300 {
+                scope.spawn(|| {
+                    for _ in 0..3 {
+                        assert!([200, 503].contains(&node.request(request).status));
+                    }
+                });
+            }
+        });
+    }
+    assert!(node.peak_resident_bytes() < BYTES * 3 / 4, "{}", node.peak_resident_bytes());
 }

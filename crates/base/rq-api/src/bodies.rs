@@ -163,6 +163,9 @@ pub struct StatementCounts {
     /// How often a changed result of the statements aborted a transaction.
     #[serde(default)]
     pub conflicts: u64,
+    /// How many requests with such a statement wait for their turn.
+    #[serde(default)]
+    pub waiting: u64,
 }
 
 /// The response of `/db/sql`.

@@ -34,6 +34,8 @@ pub enum ImpairmentKind {
     ApplyStalled,
     /// An entry or a transaction takes long, and later writes wait.
     SlowEntry,
+    /// Requests arrive faster than the node can run them.
+    Overloaded,
     /// The log exceeds its limit, and cannot be purged.
     LogGrows,
     /// The node was removed from its cluster.

@@ -32,6 +32,9 @@ fn for_kind(impairment: &Impairment) -> &'static str {
         ImpairmentKind::SlowEntry => {
             "wait for the statement, or end it with rqctl query cancel; rqctl query list shows its ID"
         }
+        ImpairmentKind::Overloaded => {
+            "find the costly statement with rqctl top, and add an index or send fewer requests"
+        }
         ImpairmentKind::LogGrows => "correct the problem that keeps the node from applying entries",
         ImpairmentKind::Diverged => "wait for the repair, and check the node's disk and memory",
         ImpairmentKind::Damaged => Impairment::DAMAGE_REMEDY,

@@ -4,7 +4,7 @@
 //! Read these ten files. The crate documentation of `rq-http` describes how a request reaches the first one.
 //! 1. `api/node/requests.rs`: [`Node::run`] runs the write here, or forwards it to the leader. If the leader's response
 //!    is lost, `api/node/tagged.rs` finds out the outcome.
-//! 2. `serving/write/mod.rs` checks the request.
+//! 2. `serving/write/mod.rs` checks the request, and waits for its turn (`serving/admission`).
 //! 3. `serving/write/batcher.rs` combines all waiting requests into one command, stamped with clock, seed and settings.
 //! 4. `serving/write/in_flight.rs` proposes the command.
 //! 5. `replication/raft/consensus.rs` hands the command to openraft, which sends it to the followers (`raft::network`).
@@ -33,7 +33,7 @@
 //!    (`state_machine/progress.rs`), unless it can pass a long entry (`serving/read/passing.rs`).
 //! 4. [`AcceptedRequest::write_results`] runs the statements on the async worker, with a pooled connection (`rq-sqlite/src/read/query.rs`). A
 //!    read that is long, or finds no permit (`base/worker_permits.rs`) or connection, is returned as a [`LongRead`];
-//!    `rq-http/src/handlers/long_read.rs` runs it on a thread. For a forwarded read the leader calls [`AcceptedRequest::collect`] instead
+//!    `rq-http/src/handlers/long_read.rs` runs it on a thread, once it is admitted. For a forwarded read the leader calls [`AcceptedRequest::collect`] instead
 //!    (`api/node/dispatch.rs`), and sends all rows at once.
 //!
 //! # The floor plan
@@ -45,7 +45,7 @@
 //! | [`base`] | `error`, `options`, `request`, `environment`; `identity` holds the node and cluster IDs; `command` defines what an entry holds; `observe` has status and metrics |
 //! | [`state_machine`] | `engine` and `apply` apply entries; `progress` tracks their position; `parking` stops at an entry that cannot be applied; `cdc` and `history` record row changes; `backup` creates backups |
 //! | [`replication`] | `raft` replicates the log; `rpc` finds the leader and carries other requests; `snapshot` sends a database; `stores` opens the data directory |
-//! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `history` searches and undoes writes; `hosting` serves the mounts and directories of applications, and `kind` keeps SQL away from those directories |
+//! | [`serving`] | `admission` decides when a request may run; `read`, `write`, `load`; `transaction` has the write lock; `history` searches and undoes writes; `hosting` serves the mounts and directories of applications, and `kind` keeps SQL away from those directories |
 //! | [`control`] | `cluster` manages the members; `probes` requests their state; `leadership` decides who leads; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `cancelling` ends a long write; `maintenance` checkpoints and purges the log |
 //! | [`api`] | `node` opens, closes, reports status and dispatches requests; `session` is a client's connection |
 //!
@@ -120,6 +120,7 @@ pub use rq_sqlite::{
 };
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;
+pub use serving::admission::GateStatus;
 pub use serving::history::undo::UndoResponse;
 pub use serving::hosting::{
     ArchiveComparison, DirectoryStatus, MountRole, MountStatus, PageResponse, Predecessor,

@@ -662,7 +662,12 @@ impl ResultSink for Results {
     }
 
     fn reset(&mut self) {
+        // A read that starts over may wait for long, and must keep no memory meanwhile.
         self.out.truncate(OPENING.len());
+        self.out.shrink_to_fit();
+        if let Some(share) = &mut self.share {
+            share.settle(0);
+        }
         self.rows = None;
         self.infinity = None;
         self.failure = None;

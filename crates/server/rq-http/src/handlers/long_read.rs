@@ -99,7 +99,9 @@ pub(super) async fn reply(
     let (sender, progress) = oneshot::channel();
     let (began, raft_index) = (call.began, done.index.filter(|_| call.params.raft_index));
     let sender = Sender { results, parts, progress: Some(sender), export };
-    tokio::task::spawn_blocking(move || sender.run(&read, began, raft_index));
+    if let Err(error) = read.spawn(move |read| sender.run(read, began, raft_index)).await {
+        return error::json_reply(call, &error);
+    }
     match progress.await {
         Ok(ReadProgress::Whole(Ok(results))) => results::reply(call, *results, done),
         Ok(ReadProgress::Whole(Err(error))) => error::json_reply(call, &error),

@@ -118,6 +118,7 @@ pub(crate) async fn statements(call: &HttpCall<'_>) -> Reply {
         runs: counts.runs,
         errors: counts.errors,
         conflicts: counts.conflicts,
+        waiting: counts.waiting,
         rows: counts.rows,
         scanned_rows: counts.scanned_rows,
         total_seconds: counts.total.as_secs_f64(),
@@ -147,6 +148,7 @@ async fn collect_statements(
             sum.runs = sum.runs.saturating_add(counts.runs);
             sum.errors = sum.errors.saturating_add(counts.errors);
             sum.conflicts = sum.conflicts.saturating_add(counts.conflicts);
+            sum.waiting = sum.waiting.saturating_add(counts.waiting);
             sum.rows = sum.rows.saturating_add(counts.rows);
             sum.scanned_rows = sum.scanned_rows.saturating_add(counts.scanned_rows);
             sum.total = sum.total.saturating_add(counts.total);

@@ -180,6 +180,12 @@ metrics! {
         "Read-only connections that are running a query.";
     READERS_MAX: Gauge "rq_readers_max"
         "Maximum number of read-only connections; 0 means unlimited.";
+    ADMISSION_WAITING: Gauge "rq_admission_waiting"
+        "Requests of this kind (read, write or forwarded) that wait for their turn.";
+    ADMISSION_WAIT_SECONDS_TOTAL: Counter "rq_admission_wait_seconds_total"
+        "Time that requests of this kind have waited for their turn.";
+    ADMISSION_REFUSALS_TOTAL: Counter "rq_admission_refusals_total"
+        "Requests of this kind that were refused because too many waited.";
     CHECKPOINTS_TOTAL: Counter "rq_checkpoints_total"
         "WAL checkpoints started.";
     CHECKPOINT_ERRORS_TOTAL: Counter "rq_checkpoint_errors_total"

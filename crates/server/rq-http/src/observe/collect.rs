@@ -41,8 +41,9 @@ pub(crate) fn collect(service: &Service) -> Vec<Family> {
     let mut out = Families::default();
     this_process(&mut out, service);
     let node = service.slot.get().map(|node| (node, node.status()));
-    if let Some((_, status)) = &node {
+    if let Some((node, status)) = &node {
         out.add(catalog::NODE_INFO, &[("member", &status.node_id)], true);
+        admission(&mut out, node);
     }
     out.set(catalog::READY, node.as_ref().is_some_and(|(_, status)| status.ready));
     if let Some((node, status)) = &node {
@@ -206,6 +207,15 @@ fn storage(out: &mut Families, status: &Status) {
     out.set(catalog::LAGGING_VOTERS, status.lagging_voters.len() as u64);
     out.set(catalog::READERS_BUSY, database.readers_busy);
     out.set(catalog::READERS_MAX, database.readers_max);
+}
+
+fn admission(out: &mut Families, node: &Node) {
+    for (kind, gate) in node.admission_status() {
+        let labels = [("kind", kind)];
+        out.add(catalog::ADMISSION_WAITING, &labels, gate.waiting as u64);
+        out.add(catalog::ADMISSION_WAIT_SECONDS_TOTAL, &labels, gate.total_wait.as_secs_f64());
+        out.add(catalog::ADMISSION_REFUSALS_TOTAL, &labels, gate.refusals);
+    }
 }
 
 fn impairments(out: &mut Families, status: &Status) {

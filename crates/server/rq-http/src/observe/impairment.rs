@@ -27,6 +27,7 @@ pub(super) const KINDS: &[ImpairmentKind] = &[
     ImpairmentKind::PossibleDamage,
     ImpairmentKind::Upgrading,
     ImpairmentKind::AwaitsCluster,
+    ImpairmentKind::Overloaded,
 ];
 
 const DAMAGE_REMEDY: &str = rq_health::Impairment::DAMAGE_REMEDY;
@@ -65,6 +66,7 @@ pub(super) fn kind(impairment: &Impairment) -> ImpairmentKind {
         Impairment::SlowEntry { .. } | Impairment::SlowTransaction { .. } => {
             ImpairmentKind::SlowEntry
         }
+        Impairment::Overloaded { .. } => ImpairmentKind::Overloaded,
         Impairment::LogGrows { .. } => ImpairmentKind::LogGrows,
         Impairment::Removed { .. } => ImpairmentKind::Removed,
         Impairment::SettingsDiffer { .. } => ImpairmentKind::SettingsDiffer,
@@ -109,6 +111,11 @@ pub(super) fn message(impairment: &Impairment) -> String {
             let statement = statement.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
             format!(
                 "{SLOW_TRANSACTION}{id:016x} from {client} has been running a statement for {seconds} s{statement}{WRITES_WAIT}"
+            )
+        }
+        Impairment::Overloaded { waiting, seconds } => {
+            format!(
+                "overloaded: {waiting} requests wait for their turn, the oldest for {seconds} s"
             )
         }
         Impairment::LogGrows { bytes, max } => format!(

@@ -70,6 +70,8 @@ pub(crate) struct Activity {
     since: AtomicU32,
     head_since: AtomicU32,
     end_of_input_since: AtomicU32,
+    /// Whether the input has ended, for the node.
+    pub(crate) has_input_ended: Arc<AtomicBool>,
     streams: AtomicU32,
     has_unread_input: AtomicBool,
     waker: AtomicWaker,
@@ -131,6 +133,7 @@ impl Activity {
     /// Records that the client has closed its sending half.
     pub(crate) fn end_of_input(&self, now: u32) {
         self.end_of_input_since.store(now, Ordering::Relaxed);
+        self.has_input_ended.store(true, Ordering::Relaxed);
     }
 
     /// Whether the client has closed its sending half.

@@ -1,6 +1,6 @@
 //! Determines the origin of a request, for the history and the running reads, and reports the IDs of the request's writes.
 
-use std::fmt::Write as _;
+use std::{fmt::Write as _, sync::Arc};
 
 use http::header::USER_AGENT;
 use rq_history::Origin;
@@ -42,7 +42,7 @@ pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScop
         _ => String::new(),
     };
     let agent = call.head.headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok());
-    ClientScope::new(Some(Origin {
+    let origin = Origin {
         user,
         address: rq_node::client_address()
             .map(|address| address.ip().to_canonical().to_string())
@@ -50,7 +50,9 @@ pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScop
         program: shortened(agent.unwrap_or_default()),
         cancel_key: cancel_key(call),
         ..Origin::default()
-    }))
+    };
+    let end_of_input = call.activity.map(|activity| Arc::clone(&activity.has_input_ended));
+    ClientScope::on_connection(Some(origin), end_of_input)
 }
 
 /// The value of the header `X-Rq-Cancel-Key`, if it is a number.

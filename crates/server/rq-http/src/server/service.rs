@@ -158,6 +158,10 @@ impl Service {
     fn admit(&self, endpoint: Option<Endpoint>) -> Option<Admission<'_>> {
         let in_progress = match endpoint {
             Some(Endpoint::Status | Endpoint::Ready | Endpoint::Metrics) => &self.health_requests,
+            // The tools need these to find and to cancel the cause of an overload.
+            Some(
+                Endpoint::Nodes | Endpoint::Statements | Endpoint::Running | Endpoint::Transactions,
+            ) => &self.health_requests,
             // Every write waits for the confirmations of mounts, and a lost lease stops an application.
             Some(Endpoint::MountCall | Endpoint::MountPages | Endpoint::Directory) => {
                 &self.health_requests

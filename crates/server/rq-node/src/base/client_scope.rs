@@ -3,10 +3,16 @@
 //! The scope belongs to the task, and calls between nodes pass it on. So every way to write is attributed, and no layer
 //! in between needs to know. A spawned task that writes for a client must run in [`ClientScope::current`].
 
-use std::sync::{Arc, Mutex};
+use std::sync::{
+    Arc, Mutex,
+    atomic::{AtomicBool, Ordering},
+};
 
+use rq_api::error::Code;
 use rq_history::{Origin, WriteId};
 use rq_sync::lock;
+
+use crate::Error;
 
 /// How many IDs a scope keeps. They are sent in one header, whose size proxies limit.
 const WRITES_MAX: usize = 64;
@@ -24,6 +30,10 @@ struct Attribution {
     origin: Origin,
     writes: Mutex<Vec<WriteId>>,
     cancel_target: Mutex<Option<CancelTarget>>,
+    /// Set once the client has closed its connection, or the sending half of it.
+    end_of_input: Option<Arc<AtomicBool>>,
+    /// Whether an earlier part of the request, or of its transaction, has been admitted.
+    is_admitted: AtomicBool,
 }
 
 /// What was running when a user cancelled the log entry that contains a request.
@@ -38,10 +48,42 @@ pub enum CancelTarget {
 impl ClientScope {
     /// The scope of one request.
     pub fn new(origin: Option<Origin>) -> Self {
+        Self::on_connection(origin, None)
+    }
+
+    /// The scope of one request on a connection that sets `end_of_input` when its input ends.
+    pub fn on_connection(origin: Option<Origin>, end_of_input: Option<Arc<AtomicBool>>) -> Self {
         Self(origin.map(|origin| {
-            let (writes, cancel_target) = Default::default();
-            Arc::new(Attribution { origin, writes, cancel_target })
+            Arc::new(Attribution {
+                origin,
+                writes: Mutex::default(),
+                cancel_target: Mutex::default(),
+                end_of_input,
+                is_admitted: AtomicBool::new(false),
+            })
         }))
+    }
+
+    /// Checks that a write that had to wait may still be sent to the leader. A client that has
+    /// closed its connection may have checked the outcome with a strong read meanwhile.
+    pub(crate) fn check_delayed_write(&self) -> Result<(), Error> {
+        let end_of_input = self.0.as_ref().and_then(|it| it.end_of_input.as_ref());
+        if end_of_input.is_some_and(|has_ended| has_ended.load(Ordering::Relaxed)) {
+            let message = "the write had to wait, and was not sent because its client has closed the connection";
+            return Err(Error::Refused(Code::Overloaded, message.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Whether the request has been admitted, so that its further statements are preferred.
+    pub(crate) fn is_admitted(&self) -> bool {
+        self.0.as_ref().is_some_and(|it| it.is_admitted.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn mark_admitted(&self) {
+        if let Some(attribution) = &self.0 {
+            attribution.is_admitted.store(true, Ordering::Relaxed);
+        }
     }
 
     /// The scope of the running task.

@@ -212,9 +212,9 @@ impl Error {
     pub fn message_for_sql(&self) -> String {
         match self.outcome() {
             EffectKnown::NotDone => self.to_string(),
-            EffectKnown::Unknown => format!(
-                "{self}; before you retry, check with a read at level strong or in BEGIN IMMEDIATE"
-            ),
+            EffectKnown::Unknown => {
+                format!("{self}; before you retry, check with a read at level strong")
+            }
         }
     }
 

@@ -16,6 +16,8 @@ use crate::{Error, base::command};
 
 /// Reservations up to this size are not counted: the number of requests bounds their sum.
 const SMALL_BYTES: usize = 64 << 10;
+/// Requests up to this size are not counted at all, although thousands may wait for admission.
+const TINY_REQUEST_BYTES: usize = 4 << 10;
 /// The memory of a statement and of its result, without their contents.
 const STATEMENT_BYTES: usize = 256;
 /// The size of the largest list of writes, and the multiple of its size that the node must have.
@@ -29,6 +31,8 @@ const MEMORY_PER_ZSTD_UPLOAD: usize = 512 << 20;
 pub(crate) struct NodeMemory {
     /// Decoded requests. A write is held about seven times while it runs.
     requests: Arc<MemoryPool>,
+    /// Requests of up to [`SMALL_BYTES`], which a large request must not keep out.
+    small_requests: Arc<MemoryPool>,
     /// Results that are collected before they are sent.
     pub(crate) results: Arc<MemoryPool>,
     /// The entries that change streams are sending.
@@ -83,6 +87,7 @@ impl NodeMemory {
         let pool = |limit| Arc::new(MemoryPool { limit, reserved: AtomicUsize::new(0) });
         Self {
             requests: pool(total / 32 * 5),
+            small_requests: pool(total / 16),
             results: pool(total / 4),
             streams: pool(total / 4),
             backups: pool(total / 8),
@@ -114,11 +119,27 @@ impl NodeMemory {
         ))
     }
 
-    /// Reserves memory for a request, unless it is small. A request that is alone is always admitted.
+    /// Reserves memory for a read that may wait. The limit on all bodies counts the larger ones.
+    pub(crate) fn admit_waiting_read(&self, bytes: usize) -> Result<Option<Reservation>, Error> {
+        self.admit(bytes.min(SMALL_BYTES))
+    }
+
+    /// Reserves memory for a request, unless it is tiny. A request that is alone is always admitted.
     pub(crate) fn admit(&self, bytes: usize) -> Result<Option<Reservation>, Error> {
-        if bytes <= SMALL_BYTES {
+        if bytes <= TINY_REQUEST_BYTES {
             return Ok(None);
         }
+        if bytes <= SMALL_BYTES {
+            let pool = &self.small_requests;
+            let before = pool.reserved.fetch_add(bytes, Ordering::Relaxed);
+            let reservation = Reservation { pool: Arc::clone(pool), bytes };
+            return if before < pool.limit {
+                Ok(Some(reservation))
+            } else {
+                Err(Error::Overloaded)
+            };
+        }
+
         let mut reservation = self.requests.reservation();
         if reservation.grow_to_at_most_all(bytes) {
             Ok(Some(reservation))

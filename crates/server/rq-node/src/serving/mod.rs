@@ -1,5 +1,6 @@
 //! Layer 4: serves the reads, writes, transactions and loads of clients, and the hosts of applications.
 
+pub(crate) mod admission;
 pub(crate) mod history;
 pub(crate) mod hosting;
 pub(crate) mod kind;

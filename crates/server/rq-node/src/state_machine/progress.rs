@@ -189,6 +189,18 @@ impl Progress {
         contact.last_index > 0 && applied != contact.last_index && contact.lag_ms > limit_ms
     }
 
+    /// Whether a committed entry has waited for longer than `limit` while earlier ones were applied.
+    pub(crate) fn has_backlog(&self, limit: Duration) -> bool {
+        let applied = self.applied().index;
+        let missing_since = {
+            let mut contact = lock(&self.leader);
+            contact.missing.forget(applied);
+            contact.missing.since()
+        };
+        let running = lock(&self.applying).as_ref().map(|entry| entry.since);
+        missing_since.is_some_and(|since| running.unwrap_or_else(Instant::now) > since + limit)
+    }
+
     /// Waits until an entry of this term is applied.
     ///
     /// # Errors

@@ -119,6 +119,9 @@ impl Handler for Service {
                         (None, Ok(_)) => Error::ShuttingDown.into(),
                         (Some(inner), Ok(mut request)) => {
                             scope = ClientScope::new(request.origin.take());
+                            if request.is_admitted {
+                                scope.mark_admitted();
+                            }
                             let response = scope.run(Node { inner }.handle(request)).await;
                             response.unwrap_or_else(RpcResponse::from)
                         }
@@ -158,6 +161,7 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
     let (name, permissions): (_, &'static [Permission]) = match operation {
         RpcRequest::Metadata(())
         | RpcRequest::ReadIndex(())
+        | RpcRequest::Settle(())
         | RpcRequest::Reach(_)
         | RpcRequest::File(_)
         | RpcRequest::Archived(_) => {
@@ -219,6 +223,7 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
         | RpcRequest::EndTransaction(_)
         | RpcRequest::LosingStatements(_)
         | RpcRequest::Barrier(())
+        | RpcRequest::Settle(())
         | RpcRequest::Revoke(_)
         | RpcRequest::Status(_)
         | RpcRequest::Statements(_)
@@ -383,6 +388,7 @@ impl Node {
                 transactions.starvation.note_announcement(&statements.hashes);
                 Ok(RpcResponse::Done(()))
             }
+            RpcRequest::Settle(()) => reads.settle_here().await.map(RpcResponse::Done),
             RpcRequest::Barrier(()) => {
                 inner.replication.consensus.barrier().await.map(|_| RpcResponse::Done(()))
             }

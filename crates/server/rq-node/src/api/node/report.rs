@@ -155,6 +155,7 @@ impl Inner {
             }
         }
         impairments.extend(self.serving.writes.space.impairment());
+        impairments.extend(self.serving.writes.admission.impairment(&self.state.progress));
         impairments.extend(self.control.membership.waiting_impairment());
         impairments.extend(self.serving.transactions.writer_use.impairment());
         impairments.extend(self.control.maintainer.unpurgeable_log_bytes().map(|bytes| {

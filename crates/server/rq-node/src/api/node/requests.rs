@@ -5,6 +5,7 @@ use std::{fmt, sync::atomic::Ordering, time::Duration};
 use rq_api::error::Code;
 use rq_security::Permission;
 use rq_sql::{ResultSink, messages::NotAuthorized};
+use rq_storage::Execution;
 
 use crate::{
     ClientScope, Error, Level, LongRead, Member, Node, Request, RequestKind, RunningRead,
@@ -170,6 +171,7 @@ impl Inner {
             RequestKind::Unified => (&metrics.remote_requests, &metrics.remote_requests_failed),
         };
         let mut attempt = self.replication.router.attempt(route);
+        attempt.may_write = request.kind != RequestKind::Query;
         loop {
             let leader = self.replication.router.find_leader(&mut attempt).await?;
             forwarded.add(matches!(leader, Leader::Remote(_)).into());
@@ -208,11 +210,37 @@ impl Inner {
         leader: &Member,
         attempt: &Attempt<'_>,
     ) -> Result<AcceptedRequest<'_>, Error> {
-        if request.kind == RequestKind::Query {
-            let (results, served) = self.serving.reads.forward(request, leader, attempt).await?;
-            return Ok(AcceptedRequest { served, stage: Stage::Done(results) });
+        let Reads { admission, shapes, .. } = &*self.serving.reads;
+        let demand = shapes.demand(&request.statements);
+        let turn = admission.forward(&demand, attempt.time_left()).await?;
+        if attempt.may_write && turn.as_ref().is_some_and(|turn| turn.waited.is_some()) {
+            ClientScope::current().check_delayed_write()?;
         }
 
+        let (results, served) = if request.kind == RequestKind::Query {
+            self.serving.reads.forward(request, leader, attempt).await?
+        } else {
+            self.forward_write(request, tag, leader, attempt).await?
+        };
+
+        if turn.is_some() {
+            ClientScope::current().mark_admitted();
+        }
+        if self.base.environment.execution == Execution::Threads {
+            for (shape, result) in demand.shapes().iter().zip(&results) {
+                shapes.record_cost(shape, result.elapsed);
+            }
+        }
+        Ok(AcceptedRequest { served, stage: Stage::Done(results) })
+    }
+
+    async fn forward_write(
+        &self,
+        request: &Request,
+        tag: Option<Tag>,
+        leader: &Member,
+        attempt: &Attempt<'_>,
+    ) -> Result<(Vec<TimedOutcome>, ServiceReport), Error> {
         self.base.memory.check_forwardable(&request.statements)?;
         let encoded = EncodedRequest::new(request);
         let unified = request.kind == RequestKind::Unified;
@@ -224,8 +252,7 @@ impl Inner {
 
         let slot = self.replication.router.write_slots.acquire(attempt.time_left()).await;
         let _slot = slot.map_err(|error| self.serving.transactions.explain_timeout(error))?;
-        let (results, served) = decode_results(&leader.raft_addr, call.await?)?;
-        Ok(AcceptedRequest { served, stage: Stage::Done(results) })
+        decode_results(&leader.raft_addr, call.await?)
     }
 
     /// Checks that the caller may read raw pages, which hold the whole database and its deleted rows.
@@ -322,6 +349,11 @@ impl Node {
             usize::try_from(inner.state.engine.readers.schema_bytes()).unwrap_or(usize::MAX);
         let mut reservation = inner.base.memory.backups.reservation();
         reservation.grow_to_at_most_all(bytes).then_some(reservation)
+    }
+
+    /// How reads, writes and forwarded requests wait for admission, with the name of each kind.
+    pub fn admission_status(&self) -> [(&'static str, crate::GateStatus); 3] {
+        self.inner().serving.reads.admission.status()
     }
 
     /// The long-running reads on this node.

@@ -19,6 +19,7 @@ use crate::{
     replication::{ReplicationLayer, rpc::forward::Router},
     serving::{
         ServingLayer,
+        admission::Admission,
         hosting::{Hosting, WriteHooks},
         kind::KindCache,
         load::Loads,
@@ -64,7 +65,14 @@ impl LowerLayers {
         let Self { base, state, replication } = self;
         let lock = Arc::new(WriteLock::new(base.options.transactions, Arc::clone(&base.metrics)));
         let writes = self.writes(Arc::clone(&lock));
+        let are_writes_blocked = {
+            let lock = Arc::clone(&lock);
+            let writes = Arc::clone(&writes);
+            move || lock.is_held() || writes.batcher.holds.is_held()
+        };
         let reads = Arc::new(Reads {
+            are_writes_blocked: Box::new(are_writes_blocked),
+            admission: Arc::clone(&writes.admission),
             confirmations: confirmations(Arc::downgrade(&replication.router)),
             barriers: barriers(self, Arc::clone(&lock)),
             archive_readers: base.options.serves_archive.then(ArchiveReaders::default),
@@ -131,6 +139,11 @@ impl LowerLayers {
                 state.engine.readers.local_time().zone() != base.environment.zone,
             ),
             refusal: Mutex::default(),
+            admission: Arc::new(Admission::new(
+                base.options.limits.memory_bytes,
+                Arc::clone(&state.progress),
+                Arc::downgrade(replication),
+            )),
             shapes: Arc::new(Shapes::new(base.options.slow_statement)),
             base: Arc::clone(base),
             state: Arc::clone(state),

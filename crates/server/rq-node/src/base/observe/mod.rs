@@ -1,6 +1,7 @@
 //! What a node reports about itself: its status, counters, latency histograms and statement statistics.
 
 pub(crate) mod clients;
+pub(crate) mod cost;
 pub(crate) mod histogram;
 pub(crate) mod metrics;
 pub(crate) mod shape_text;

@@ -15,7 +15,10 @@ use rq_sql::{
 };
 use rq_sync::lock;
 
-use super::shape_text::without_values;
+use super::{
+    cost::{Demand, RecentCost, ShapeCost},
+    shape_text::without_values,
+};
 
 /// Maximum number of distinct shapes. Beyond it, the half with the least total time is evicted.
 const SHAPES_MAX: usize = 1000;
@@ -26,6 +29,11 @@ const TEXT_BYTES_MAX: usize = 2000;
 /// How much of a shape appears in a message.
 const SHOWN_CHARACTERS: usize = 200;
 
+/// How much a single new shape counts towards the cost of new shapes, at most.
+const NEW_SHAPE_COST_MAX: Duration = Duration::from_millis(100);
+/// How much more than twice the cost of its shape a statement on an async worker counts, at most.
+const SHORT_RUN_COST: Duration = Duration::from_millis(1);
+
 /// The comment that begins the statements that the console and `rqctl top` run for themselves. They are not listed.
 const CONSOLE_MARK: &str = "/*rq*/";
 
@@ -35,6 +43,8 @@ pub(crate) struct Shapes {
     known: Mutex<ShapeIndex>,
     /// A statement that takes longer is logged; zero logs none.
     slow: Duration,
+    /// What the first statement of a shape has recently cost.
+    new_shape_cost: RecentCost,
 }
 
 #[derive(Debug, Default)]
@@ -58,6 +68,7 @@ pub(crate) struct Shape {
     is_evicted: AtomicBool,
     /// Whether such a statement was once too long for an async worker, in an interactive transaction.
     pub(crate) is_long: AtomicBool,
+    pub(crate) cost: ShapeCost,
 }
 
 /// The statistics of one statement shape.
@@ -81,6 +92,9 @@ pub struct StatementCounts {
     pub total: Duration,
     /// The longest execution time of a statement of this shape.
     pub longest: Duration,
+    /// How many requests with such a statement wait for admission.
+    #[serde(default)]
+    pub waiting: u64,
 }
 
 /// One execution of a statement.
@@ -126,8 +140,34 @@ impl Shapes {
         statements.iter().map(|statement| known.find(&statement.sql)).collect()
     }
 
+    /// The demand of a request with these statements.
+    pub(crate) fn demand(&self, statements: &[Statement]) -> Demand {
+        Demand::new(self.of(statements), &self.new_shape_cost)
+    }
+
+    /// Records what a statement has cost, here or on the node to which it was forwarded.
+    pub(crate) fn record_cost(&self, shape: &Shape, cost: Duration) {
+        if shape.cost.recent.get().is_none() {
+            self.new_shape_cost.record(cost.min(NEW_SHAPE_COST_MAX));
+        }
+        shape.cost.recent.record(cost);
+    }
+
     /// Counts a statement that ran.
     pub(crate) fn count(&self, shape: &Shape, run: Run) {
+        self.record_cost(shape, run.elapsed);
+        self.add_to_statistics(shape, run);
+    }
+
+    /// Like [`Self::count`], for a statement that has ended within the allowance of an async worker.
+    /// If such a statement is slow only once, its thread was probably paused.
+    fn count_short(&self, shape: &Shape, run: Run) {
+        let cost_max = shape.cost.recent.get().unwrap_or_default() * 2 + SHORT_RUN_COST;
+        self.record_cost(shape, run.elapsed.min(cost_max));
+        self.add_to_statistics(shape, run);
+    }
+
+    fn add_to_statistics(&self, shape: &Shape, run: Run) {
         let Run { rows, scanned_rows, error, elapsed } = run;
         let mut successor = None;
         if shape.is_evicted.load(Ordering::Relaxed) {
@@ -174,9 +214,10 @@ impl Shapes {
             scanned_rows: get(&shape.scanned_rows),
             total: Duration::from_nanos(get(&shape.total_ns)),
             longest: Duration::from_nanos(get(&shape.longest_ns)),
+            waiting: get(&shape.cost.waiting),
         });
         let mut counts: Vec<_> =
-            counts.filter(|counts| counts.runs > 0 || counts.conflicts > 0).collect();
+            counts.filter(|counts| counts.runs + counts.conflicts + counts.waiting > 0).collect();
         drop(known);
         counts.sort_by(|a, b| b.total.cmp(&a.total).then_with(|| a.sql.cmp(&b.sql)));
         counts
@@ -241,7 +282,7 @@ pub(crate) fn abbreviate(shape: &str) -> String {
 
 /// A result sink that forwards results and counts their statements.
 pub(crate) struct CountingSink<'a> {
-    sink: &'a mut dyn ResultSink,
+    sink: &'a mut (dyn ResultSink + Send),
     shapes: &'a Shapes,
     of: Vec<Arc<Shape>>,
     current: Run,
@@ -252,7 +293,7 @@ impl<'a> CountingSink<'a> {
     pub(crate) fn new(
         shapes: &'a Shapes,
         statements: &[Statement],
-        sink: &'a mut dyn ResultSink,
+        sink: &'a mut (dyn ResultSink + Send),
     ) -> Self {
         Self {
             sink,
@@ -268,6 +309,19 @@ impl<'a> CountingSink<'a> {
         for (shape, run) in self.of.iter().zip(self.completions) {
             self.shapes.count(shape, run);
         }
+    }
+
+    /// Like [`Self::finish`], for statements that have run on an async worker.
+    pub(crate) fn finish_short(self) {
+        for (shape, run) in self.of.iter().zip(self.completions) {
+            self.shapes.count_short(shape, run);
+        }
+    }
+
+    /// What the statements are known to cost.
+    pub(crate) fn known_cost(&self) -> Duration {
+        let costs = self.of.iter().filter_map(|shape| shape.cost.recent.get());
+        costs.fold(Duration::ZERO, Duration::saturating_add)
     }
 }
 

@@ -103,6 +103,13 @@ pub enum Impairment {
         /// Who sent the statement.
         client: String,
     },
+    /// Requests arrive faster than the node can run them.
+    Overloaded {
+        /// The number of requests that wait for admission.
+        waiting: usize,
+        /// How long the oldest has waited, in seconds.
+        seconds: u64,
+    },
     /// The log exceeds its limit and cannot be purged, because no entries are being applied (another impairment says
     /// why). It grows until the disk is full.
     LogGrows {

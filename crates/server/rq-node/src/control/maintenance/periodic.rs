@@ -255,10 +255,13 @@ impl MaintenanceTask {
         if by_wal && !by_entries {
             maintainer.base.metrics.wal_snapshots.add(1);
         }
+        let committed = maintainer.replication.consensus.view().commit_index;
         if let Err(error) = maintainer.snapshot(None).await {
-            // A snapshot is made between two entries, so a long write only postpones it.
+            // A snapshot is made between two entries, so a busy applier only postpones it.
             let state = &maintainer.state;
-            if state.progress.slow_entry().is_some() && !state.health.is_apply_stalled() {
+            let is_busy =
+                state.progress.applied().index < committed || state.progress.slow_entry().is_some();
+            if is_busy && !state.health.is_apply_stalled() {
                 return;
             }
             maintainer.base.metrics.snapshots_failed.add(1);

@@ -8,7 +8,7 @@ use rq_text::peer::PeerErrorKind;
 use rq_transport::{Call, CallError, IdentityProbe, Lane, Network, guess::Occupant};
 
 use super::message::{Envelope, Metadata, RpcRequest, RpcResponse};
-use crate::{Error, ServiceReport, TimedOutcome, base::identity::LocalIdentity};
+use crate::{ClientScope, Error, ServiceReport, TimedOutcome, base::identity::LocalIdentity};
 
 /// The timeout for resolving another node's host name. It is shorter than the timeout of the join request that causes
 /// it.
@@ -45,10 +45,12 @@ impl Client {
         let has_effect = operation.has_effect();
         let (lane, revocable) = (operation.lane(), operation.accesses_data());
         let (cluster, time_left) = (self.cluster.id(), Some(timeout));
-        let origin = (has_effect || revocable)
-            .then(|| crate::ClientScope::current().origin().cloned())
-            .flatten();
-        let request = Envelope { cluster, credentials, origin, time_left, operation }.encode();
+        let scope =
+            if has_effect || revocable { ClientScope::current() } else { ClientScope::default() };
+        let origin = scope.origin().cloned();
+        let is_admitted = scope.is_admitted();
+        let request =
+            Envelope { cluster, credentials, origin, time_left, is_admitted, operation }.encode();
         if request.len() > lane.request_bytes_max() {
             let (bytes, max) = (request.len() as u64, lane.request_bytes_max() as u64);
             return Err(Error::TooLarge { bytes, max });
@@ -106,9 +108,15 @@ pub(crate) fn identity_probe(raft_ids: Vec<u64>) -> Option<IdentityProbe> {
         return None;
     }
     let operation = RpcRequest::Metadata(());
-    let request =
-        Envelope { origin: None, cluster: None, credentials: None, time_left: None, operation }
-            .encode();
+    let request = Envelope {
+        origin: None,
+        is_admitted: false,
+        cluster: None,
+        credentials: None,
+        time_left: None,
+        operation,
+    }
+    .encode();
     let identify = move |response| match RpcResponse::decode(response) {
         Ok(RpcResponse::Metadata(node)) if raft_ids.contains(&node.raft_id) => Occupant::Expected,
         _ => Occupant::Stranger,
@@ -185,6 +193,7 @@ impl RpcRequest {
             | Self::Reach(_)
             | Self::EndTransaction(_)
             | Self::Barrier(())
+            | Self::Settle(())
             | Self::Revoke(_)
             | Self::Status(_)
             | Self::Statements(_)
@@ -216,6 +225,7 @@ impl RpcRequest {
                 | Self::Undo(_)
                 | Self::Shrink(_)
                 | Self::Relay(_)
+                | Self::Settle(())
                 | Self::ReadIndex(())
         )
     }

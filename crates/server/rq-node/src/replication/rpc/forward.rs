@@ -82,6 +82,10 @@ pub(crate) struct Attempt<'a> {
     deadline: Instant,
     retries: u32,
     pub(crate) forwarded: bool,
+    /// Whether the request may write, so that it is not sent late for a client that has gone.
+    pub(crate) may_write: bool,
+    /// Whether the request has waited for a leader, or for another attempt.
+    has_waited: bool,
     /// The node ID of the leader that was tried last.
     last_leader: Option<String>,
     /// The node ID of the last leader that was unreachable or had lost leadership.
@@ -139,6 +143,8 @@ impl Router {
             deadline: now + route.timeout,
             retries: route.retries,
             forwarded: false,
+            may_write: false,
+            has_waited: false,
             last_leader: None,
             failed_leader: None,
         }
@@ -164,6 +170,7 @@ impl Router {
         if !attempt.may_retry(error, self.consensus.leader(), self.election_wait()) {
             return false;
         }
+        attempt.has_waited = true;
         tokio::time::sleep_until((Instant::now() + RETRY_PAUSE).min(attempt.deadline)).await;
         true
     }
@@ -171,6 +178,9 @@ impl Router {
     /// Finds the leader, waiting for one if there is none just now.
     pub(crate) async fn find_leader(&self, attempt: &mut Attempt<'_>) -> Result<Leader, Error> {
         let found = self.wait_for_leader(attempt).await?;
+        if attempt.may_write && attempt.has_waited {
+            crate::ClientScope::current().check_delayed_write()?;
+        }
         attempt.last_leader = Some(match &found {
             Leader::Local => self.base.identity.name.clone(),
             Leader::Remote(leader) => leader.id.clone(),
@@ -202,6 +212,7 @@ impl Router {
                 return Err(Error::LeaderNotFound);
             }
             self.leader_missed.notify_one();
+            attempt.has_waited = true;
             match tokio::time::timeout_at(attempt.election_deadline, changes.next()).await {
                 Ok(true) => {}
                 // Raft has stopped, so there will be no leader.

@@ -165,7 +165,9 @@ fn requests() -> Vec<Bytes> {
         let cluster = Some("0123456789abcdef".to_owned());
         let credentials = Credentials::new("user".to_owned(), "password".to_owned());
         let time_left = Some(Duration::from_secs(30));
-        Envelope { origin: None, cluster, credentials, time_left, operation }.encode().split_off(1)
+        Envelope { origin: None, is_admitted: false, cluster, credentials, time_left, operation }
+            .encode()
+            .split_off(1)
     })
     .into()
 }

@@ -45,6 +45,8 @@ pub(crate) struct Envelope {
     pub(crate) origin: Option<Origin>,
     /// How long the sender waits for the response, counted from when it sent the request.
     pub(crate) time_left: Option<Duration>,
+    /// Whether an earlier part of the client's request has been admitted.
+    pub(crate) is_admitted: bool,
     /// The operation.
     pub(crate) operation: RpcRequest,
 }
@@ -109,6 +111,9 @@ pub(crate) enum RpcRequest {
     /// Appends an empty entry, and waits until it is applied.
     #[prost(message, tag = "23")]
     Barrier(()),
+    /// Waits until the writes that have reached the leader are applied or dropped.
+    #[prost(message, tag = "121")]
+    Settle(()),
     /// A request for a session that the recipient keeps; see [`SessionHost`](crate::SessionHost).
     #[prost(bytes = "bytes", tag = "24")]
     Session(Bytes),
@@ -360,13 +365,15 @@ struct EnvelopeMessage {
     password: String,
     #[prost(
         oneof = "RpcRequest",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95, 100, 101, 110, 111, 120"
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95, 100, 101, 110, 111, 120, 121"
     )]
     operation: Option<RpcRequest>,
     #[prost(uint64, optional, tag = "14")]
     time_left_ns: Option<u64>,
     #[prost(message, optional, tag = "93")]
     origin: Option<Origin>,
+    #[prost(bool, tag = "94")]
+    is_admitted: bool,
 }
 
 /// The outer message of a response.
@@ -388,14 +395,22 @@ impl Envelope {
 
     /// Encodes the request, including its protocol byte.
     pub(crate) fn encode(self) -> Bytes {
-        let Self { cluster, credentials, origin, time_left, operation } = self;
+        let Self { cluster, credentials, origin, time_left, is_admitted, operation } = self;
         let (username, password) = credentials
             .map(|caller| (caller.username().to_owned(), caller.password().to_owned()))
             .unwrap_or_default();
         let (operation, time_left_ns) = (Some(operation), time_left.map(nanoseconds));
         tagged(
             SERVICE,
-            &EnvelopeMessage { cluster, username, password, operation, time_left_ns, origin },
+            &EnvelopeMessage {
+                cluster,
+                username,
+                password,
+                operation,
+                time_left_ns,
+                origin,
+                is_admitted,
+            },
         )
     }
 
@@ -408,6 +423,7 @@ impl Envelope {
         Ok(Self {
             cluster: message.cluster,
             origin: message.origin,
+            is_admitted: message.is_admitted,
             credentials: Credentials::new(message.username, message.password),
             time_left: message.time_left_ns.map(Duration::from_nanos),
             operation: message.operation.ok_or(Self::UNKNOWN_OPERATION)?,

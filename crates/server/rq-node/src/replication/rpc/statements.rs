@@ -252,6 +252,7 @@ mod tests {
             found,
         ]) {
             let envelope = Envelope {
+                is_admitted: false,
                 origin: None,
                 cluster: Some("c".to_owned()),
                 credentials: Credentials::new("u".to_owned(), "p".to_owned()),

@@ -11,7 +11,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::Error;
+use crate::{ClientScope, Error};
 
 /// How many forwarded writes may be in flight. A connection carries 256 calls at a time.
 const SLOTS: usize = 240;
@@ -41,14 +41,20 @@ impl WriteSlots {
         &self,
         time_left: Duration,
     ) -> Result<[SemaphorePermit<'_>; 2], Error> {
+        if let (Ok(place), Ok(slot)) = (self.queue_permits.try_acquire(), self.slots.try_acquire())
+        {
+            self.is_stalled.store(false, Ordering::Relaxed);
+            return Ok([place, slot]);
+        }
+
         let wait =
             if self.is_stalled.load(Ordering::Relaxed) { Duration::ZERO } else { STALL_TIME };
         let place = permit(&self.queue_permits, wait).await;
         self.is_stalled.store(place.is_none(), Ordering::Relaxed);
-        Ok([
-            place.ok_or(Error::Overloaded)?,
-            permit(&self.slots, time_left).await.ok_or(Error::EnqueueTimeout)?,
-        ])
+        let place = place.ok_or(Error::Overloaded)?;
+        let slot = permit(&self.slots, time_left).await.ok_or(Error::EnqueueTimeout)?;
+        ClientScope::current().check_delayed_write()?;
+        Ok([place, slot])
     }
 }
 

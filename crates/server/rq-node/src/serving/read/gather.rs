@@ -102,6 +102,9 @@ impl ResultSink for ResultCollector {
         self.outcomes.clear();
         self.open = None;
         (self.rows, self.bytes, self.memory) = (0, 0, 0);
+        if let Some(reservation) = &mut self.reservation {
+            reservation.release();
+        }
     }
 }
 

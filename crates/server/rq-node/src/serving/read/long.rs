@@ -4,11 +4,16 @@ use std::{sync::Arc, time::Instant};
 
 use rq_sql::ResultSink;
 use rq_sqlite::{CancelFlag, Readers};
+use tokio::task::JoinHandle;
 
-use super::{query, read_error, running::Listing};
+use super::{query, read_error, running::RunningReads};
 use crate::{
     Error, Request,
-    base::observe::shapes::{CountingSink, Shapes},
+    base::{
+        memory::Reservation,
+        observe::shapes::{CountingSink, Shapes},
+    },
+    serving::admission::Admission,
 };
 
 /// A read whose consistency level is met, and which has yet to run on a blocking thread.
@@ -18,8 +23,12 @@ pub struct LongRead {
     pub(super) read: Request,
     pub(super) deadline: Option<Instant>,
     pub(super) cancel: CancelFlag,
+    /// Whether the pages come from an archive. The read then waits for the network, not for a core.
+    pub(super) is_remote: bool,
     pub(super) shapes: Arc<Shapes>,
-    pub(super) _listing: Listing,
+    pub(super) admission: Arc<Admission>,
+    pub(super) running: Arc<RunningReads>,
+    pub(super) _memory: Option<Reservation>,
 }
 
 /// Cancels a read when dropped.
@@ -33,15 +42,36 @@ impl LongRead {
         S: ResultSink + Send + 'static,
     {
         let _guard = self.cancel_on_drop();
-        let task = tokio::task::spawn_blocking(move || self.run(&mut sink).map(|()| sink));
+        let task = self.spawn(move |read| read.run(&mut sink).map(|()| sink)).await?;
         task.await.map_err(|_| Error::ShuttingDown)?
+    }
+
+    /// Waits until the read is admitted, and then starts `work` on a thread that may block.
+    ///
+    /// # Errors
+    /// The read's timeout has expired, or too many reads wait.
+    pub async fn spawn<T: Send + 'static>(
+        self,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> Result<JoinHandle<T>, Error> {
+        let demand = (!self.is_remote).then(|| self.shapes.demand(&self.read.statements));
+        let admission = Arc::clone(&self.admission);
+        let deadline = self.deadline;
+        let begin = move || {
+            let listing = self.running.add(&self.read, &self.cancel);
+            move || {
+                let _listing = listing;
+                work(&self)
+            }
+        };
+        admission.read(demand, deadline, begin).await
     }
 
     /// Runs the statements and passes their results to `sink`. Blocks until the last one has ended.
     ///
     /// # Errors
     /// The request as a whole failed. If results were passed on before, each statement after them has an error.
-    pub fn run(&self, sink: &mut dyn ResultSink) -> Result<(), Error> {
+    pub fn run(&self, sink: &mut (dyn ResultSink + Send)) -> Result<(), Error> {
         let query = query(&self.read, self.deadline, &self.cancel, None);
         let mut counting = CountingSink::new(&self.shapes, &self.read.statements, sink);
         let query_result = self.readers.query(&query, &mut counting);

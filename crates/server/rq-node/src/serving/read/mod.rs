@@ -6,7 +6,7 @@
 //! | none | nothing (on a node that does not lead: the freshness bound) |
 //! | weak | this node believes it leads, and has applied an entry of its own term or may pass a long one |
 //! | linearizable | this node has applied everything up to a read index (see below) |
-//! | strong | an entry written for this purpose has gone through the log; all waiting reads share it. As linearizable while a transaction holds the write lock |
+//! | strong | the writes that have arrived before are applied or dropped, and an entry written for this purpose has gone through the log; all waiting reads share it. As linearizable while a transaction holds the write lock |
 //! | auto | as weak on a voter, and as none elsewhere; see `routing` for the exception |
 //!
 //! The read index comes from the leader, which first confirms by a quorum that it is still the leader
@@ -16,8 +16,8 @@
 //! # Where a query runs
 //! Most reads take microseconds, so a read starts on the async worker that received it, with an
 //! allowance of [`PERMIT_STEPS`] VM steps. If it needs more, its partial results are discarded and it
-//! starts over on a blocking thread (`long`), bounded only by its own limits. Dropping the future cancels a
-//! running read.
+//! starts over on a blocking thread (`long`), once it is admitted (`admission`). A read that is known
+//! to be costly goes there at once. Dropping the future cancels a running read.
 
 pub(crate) mod archive;
 pub(crate) mod gather;
@@ -26,6 +26,7 @@ pub(crate) mod passing;
 pub(crate) mod rounds;
 pub(crate) mod routing;
 pub(crate) mod running;
+mod settling;
 pub(crate) mod snapshot;
 
 use std::{
@@ -46,10 +47,12 @@ use crate::{
     Error, Level, Member, Request, RequestKind, ServiceReport, TimedOutcome,
     base::{
         BaseLayer,
+        memory::decoded_bytes,
         observe::shapes::{CountingSink, Shapes},
         worker_permits::PERMIT_STEPS,
     },
     replication::ReplicationLayer,
+    serving::admission::{Admission, CHEAP_COST},
     serving::read::{
         archive::ArchiveReaders, gather::ResultCollector, long::LongRead, passing::Passing,
         rounds::Rounds, running::RunningReads,
@@ -96,6 +99,10 @@ pub(crate) struct Reads {
     /// The reads that take long.
     pub(crate) running: Arc<RunningReads>,
 
+    /// Whether a transaction or a hold keeps writes waiting.
+    pub(crate) are_writes_blocked: Box<dyn Fn() -> bool + Send + Sync>,
+
+    pub(crate) admission: Arc<Admission>,
     pub(crate) shapes: Arc<Shapes>,
 
     pub(crate) base: Arc<BaseLayer>,
@@ -138,9 +145,8 @@ impl Reads {
             ));
         }
         let readers = self.state.engine.readers.clone();
-        let task = tokio::task::spawn_blocking(move || {
-            classify(&readers, &read, deadline).map(|are_all_reads| (are_all_reads, read))
-        });
+        let work = move || classify(&readers, &read, deadline).map(|are_all| (are_all, read));
+        let task = self.admission.read(None, deadline, || work).await?;
         task.await.map_err(|_| Error::ShuttingDown)?.map_err(read_error)
     }
 
@@ -227,13 +233,22 @@ impl Reads {
                     return Err(self.replication.consensus.not_leader(&self.base.identity));
                 }
                 let wait = read.timeout.unwrap_or(ROUND_TIMEOUT);
-                served.index = Some(wait_for_round(read, wait, self.pass_barrier(wait)).await?);
+                served.index = Some(
+                    wait_for_round(read, wait, Box::pin(self.settle_and_pass_barrier(wait)))
+                        .await?,
+                );
             }
         }
         if let Some(index) = read.min_index {
             self.state.progress.wait_applied(index, read.linearizable_timeout).await?;
         }
         Ok(ReadLocation::Here(served))
+    }
+
+    /// Establishes the level strong, and returns the index that the read sees at least.
+    async fn settle_and_pass_barrier(&self, wait: Duration) -> Result<u64, Error> {
+        let (index, ()) = tokio::try_join!(self.pass_barrier(wait), self.settle_here())?;
+        Ok(index.max(self.state.progress.last_change()))
     }
 
     /// Joins a round of strong reads. Behind a long write a round times out, so a read that may
@@ -397,25 +412,21 @@ impl Reads {
         let allowance = (!inline).then_some(PERMIT_STEPS);
         // An archive's pages may come over the network, and an async worker must not wait for that.
         let archive_readers = self.archive_readers.as_ref().map(|it| it.readers()).transpose()?;
-        let permit = if inline || archive_readers.is_some() {
+        let mut counting = CountingSink::new(&self.shapes, &read.statements, sink);
+        let permit = if inline || archive_readers.is_some() || counting.known_cost() >= CHEAP_COST {
             None
         } else {
             self.state.engine.permits.take().await
         };
+
         if inline || permit.is_some() {
-            let mut counting = CountingSink::new(&self.shapes, &read.statements, sink);
-            match self
-                .state
-                .engine
-                .readers
-                .query(&query(&read, deadline, &cancel, allowance), &mut counting)
-            {
-                Ok(QueryEnd::Done) => {
-                    counting.finish();
+            let query = query(&read, deadline, &cancel, allowance);
+            match self.state.engine.readers.query(&query, &mut counting).map_err(read_error)? {
+                QueryEnd::Done => {
+                    counting.finish_short();
                     return Ok(None);
                 }
-                Ok(QueryEnd::Yielded) => sink.reset(),
-                Err(error) => return Err(read_error(error)),
+                QueryEnd::Yielded => sink.reset(),
             }
         }
         self.long_read(read).map(Some)
@@ -424,13 +435,17 @@ impl Reads {
     /// Prepares the query for a thread that may block.
     pub(crate) fn long_read(&self, read: Request) -> Result<LongRead, Error> {
         let archive_readers = self.archive_readers.as_ref().map(|it| it.readers()).transpose()?;
-        let (readers, shapes) = (
-            archive_readers.unwrap_or(&self.state.engine.readers).clone(),
-            Arc::clone(&self.shapes),
-        );
-        let (deadline, cancel) = (self.deadline(&read), CancelFlag::new());
-        let _listing = self.running.add(&read, &cancel);
-        Ok(LongRead { readers, read, deadline, cancel, shapes, _listing })
+        Ok(LongRead {
+            readers: archive_readers.unwrap_or(&self.state.engine.readers).clone(),
+            deadline: self.deadline(&read),
+            cancel: CancelFlag::new(),
+            is_remote: archive_readers.is_some(),
+            shapes: Arc::clone(&self.shapes),
+            admission: Arc::clone(&self.admission),
+            running: Arc::clone(&self.running),
+            _memory: self.base.memory.admit_waiting_read(decoded_bytes(&read.statements))?,
+            read,
+        })
     }
 
     /// See [`crate::Node::sync`].

@@ -1,6 +1,8 @@
 //! Decides which node serves a read: this one, the leader, or a member that has finished a long
 //! entry.
 
+use std::time::Duration;
+
 use rq_sql::{ErrorKind, Outcome};
 
 use super::{LongEntryPolicy, ReadLocation, Reads};
@@ -14,6 +16,9 @@ use crate::{
     },
     state_machine::current_entry::LONG_ENTRY,
 };
+
+/// A follower forwards linearizable reads once a committed entry has waited for this long.
+const LAG_MAX: Duration = Duration::from_millis(300);
 
 /// What [`Reads::try_read`] has done with a request.
 pub(crate) enum RoutedRequest {
@@ -64,7 +69,7 @@ impl Reads {
             // this read.
             return Err(consensus.not_leader(&self.base.identity));
         }
-        if self.must_forward(request.level)? {
+        if self.must_forward(request.level)? || self.would_wait_for_lag(&request, route) {
             return Ok(RoutedRequest::ToLeader(request));
         }
 
@@ -155,6 +160,16 @@ impl Reads {
             return Ok(false);
         }
         if consensus.is_alone() { Err(consensus.not_leader(&self.base.identity)) } else { Ok(true) }
+    }
+
+    /// Whether this follower applies entries so late that the leader serves a read sooner. A read
+    /// passes a single long entry instead.
+    fn would_wait_for_lag(&self, read: &Request, route: &Route) -> bool {
+        let progress = &self.state.progress;
+        read.level == Level::Linearizable
+            && route.forward
+            && progress.has_backlog(LAG_MAX)
+            && !self.replication.consensus.leads()
     }
 
     /// Runs a read on a member that has finished a long entry; `None` if the read must run here.

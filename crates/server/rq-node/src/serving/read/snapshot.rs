@@ -112,12 +112,23 @@ impl Reads {
         self.state.progress.demand.record();
         let read = Request::query(statements, Level::Linearizable);
         let cancel = CancelFlag::new();
-        let _guards = (self.running.add(&read, &cancel), CancelOnDrop(cancel.clone()));
-        let limits = ReadLimits { deadline: self.deadline(&read), cancel, step_allowance: None };
+        let _cancel_on_drop = CancelOnDrop(cancel.clone());
+        let deadline = self.deadline(&read);
+        let begin = || {
+            let listing = self.running.add(&read, &cancel);
+            let limits = ReadLimits { deadline, cancel, step_allowance: None };
+            move || {
+                let _listing = listing;
+                work(&limits)
+            }
+        };
         if self.base.environment.execution == Execution::Inline {
-            return Ok(work(&limits));
+            return Ok(begin()());
         }
-        tokio::task::spawn_blocking(move || work(&limits)).await.map_err(|_| Error::ShuttingDown)
+
+        let demand = self.shapes.demand(&read.statements);
+        let task = self.admission.read(Some(demand), deadline, begin).await?;
+        task.await.map_err(|_| Error::ShuttingDown)
     }
 }
 
@@ -134,8 +145,10 @@ fn run_step(
     } else {
         let mut counting = CountingSink::new(shapes, std::slice::from_ref(&step.statement), sink);
         let read = snapshot.query(step, limits, &mut counting);
-        if !matches!(read, Err(QueryError::Yielded)) {
-            counting.finish();
+        match read {
+            Err(QueryError::Yielded) => {}
+            _ if limits.step_allowance.is_some() => counting.finish_short(),
+            _ => counting.finish(),
         }
         read.map(SnapshotRead::Ran)
     };

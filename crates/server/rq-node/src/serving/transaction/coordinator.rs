@@ -201,7 +201,11 @@ impl Coordinator {
     /// Takes the write lock now, for BEGIN IMMEDIATE.
     pub(crate) async fn lock(&mut self, caller: &Caller) -> Result<(), SessionError> {
         self.listing.begin_statement("BEGIN IMMEDIATE", TransactionState::Writing);
-        let result = self.call(Action::Lock, caller).await;
+        let result = async {
+            self.settle_earlier_writes(caller).await?;
+            self.call(Action::Lock, caller).await
+        };
+        let result = result.await;
         lock(&self.listing.activity).idle_since = Some(Instant::now());
         result.map(drop)
     }
@@ -225,7 +229,13 @@ impl Coordinator {
         let state = if on_leader { TransactionState::Writing } else { TransactionState::Reading };
         let listing = Arc::clone(&self.listing);
         listing.begin_statement(&statement.sql, state);
+        if self.has_started() {
+            crate::ClientScope::current().mark_admitted();
+        }
         let run = async {
+            if access == Some(Access::Query) {
+                self.settle_earlier_writes(caller).await?;
+            }
             match access {
                 _ if on_leader => self.run_on_leader(statement, access, caller).await,
                 Some(_) => self.read(statement, false, caller, sink.take()).await,
@@ -242,6 +252,15 @@ impl Coordinator {
         };
         lock(&listing.activity).idle_since = Some(Instant::now());
         result
+    }
+
+    /// At the level strong, waits for the writes that have reached the leader, unless the
+    /// transaction has read or locked anything yet.
+    async fn settle_earlier_writes(&self, caller: &Caller) -> Result<(), Error> {
+        if caller.level != Level::Strong || self.has_started() || self.phase != Phase::Reading {
+            return Ok(());
+        }
+        Box::pin(self.transactions.reads.settle(&caller.route)).await
     }
 
     /// Compiles a statement that is not a PRAGMA, and returns its columns.

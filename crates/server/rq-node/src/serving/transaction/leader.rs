@@ -78,6 +78,8 @@ impl Transactions {
         call: LeaderCall,
         credentials: Option<&Credentials>,
     ) -> Result<Reply, SessionError> {
+        let _unsettled =
+            (call.action == Action::Commit).then(|| self.writes.admission.unsettled.add());
         self.writes.wait_for_handover(None).await;
         self.writes.admit_as(|| match &call.action {
             Action::Run(step) => SpaceUse::of([&step.statement]),

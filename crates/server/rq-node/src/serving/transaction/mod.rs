@@ -123,6 +123,7 @@ impl Transactions {
         let route = Route { forward: true, timeout, ..route.clone() };
         let is_commit = call.action == Action::Commit;
         let mut attempt = self.replication.router.attempt(&route);
+        attempt.may_write = is_commit;
         loop {
             let leader = self.replication.router.find_leader(&mut attempt).await?;
             let response = if is_commit && call.concurrent.is_some() {

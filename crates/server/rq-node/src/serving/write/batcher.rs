@@ -10,7 +10,7 @@
 //! # Inside the batcher
 //! 1. [`Batcher::propose`] waits for the write lock (`gate`) and for capacity in the backlog (bounded by bytes) and queues the request.
 //! 2. The batcher's task takes the first queued request, waits for a free slot in the pipeline and
-//!    for the end of a long entry (`long_entry`), then takes
+//!    for an applier that lags (`long_entry`), then takes
 //!    whatever else is queued up to [`BATCH_REQUESTS_MAX`] and [`BATCH_BYTES_MAX`]. It drops requests
 //!    whose deadline has passed, stamps the rest and proposes the entry.
 //! 3. When the entry is applied, each request gets its own result (`in_flight`).
@@ -66,7 +66,7 @@ use crate::{
         holds::Holds,
         in_flight::{
             InFlight, LEASE_TIMEOUT, LeadershipWatch, PendingEntry, ProposalOutcome, Waiter,
-            WriteCount,
+            WriteCount, WriteTurn,
         },
         long_entry,
         pipeline::{Pipeline, Slot},
@@ -117,9 +117,9 @@ pub(crate) struct GroupMember {
 }
 
 enum WriteItem {
-    Request(EntryRequest, Option<Tag>),
+    Request(EntryRequest, Option<Tag>, WriteTurn),
     /// A request that its first entry has deferred. In an entry of its own it has the whole budget.
-    Deferred(EntryRequest, Option<Tag>),
+    Deferred(EntryRequest, Option<Tag>, WriteTurn),
     /// A request that passes holds, and is refused if its change mark is no longer current.
     Conditional(EntryRequest, Option<Tag>, u64),
     Maintenance(Maintenance, Option<Tag>),
@@ -153,10 +153,17 @@ impl WriteItem {
         }
     }
 
+    fn turn(&self) -> WriteTurn {
+        match self {
+            Self::Request(.., turn) | Self::Deferred(.., turn) => turn.clone(),
+            _ => WriteTurn::default(),
+        }
+    }
+
     fn tag(&self) -> Option<Tag> {
         match self {
-            Self::Request(_, tag)
-            | Self::Deferred(_, tag)
+            Self::Request(_, tag, _)
+            | Self::Deferred(_, tag, _)
             | Self::Conditional(_, tag, _)
             | Self::Maintenance(_, tag) => *tag,
             Self::Mounts(_, tag) => Some(*tag),
@@ -231,9 +238,10 @@ impl Batcher {
         request: EntryRequest,
         tag: Option<Tag>,
         timeout: Option<Duration>,
+        turn: WriteTurn,
     ) -> Result<ProposalOutcome, Error> {
         let bytes = estimate(&request.statements);
-        self.submit(WriteItem::Request(request, tag), bytes, timeout).await
+        self.submit(WriteItem::Request(request, tag, turn), bytes, timeout).await
     }
 
     /// Proposes a request despite any hold, unless anything was written since [`Self::change_mark`] returned `mark`.
@@ -353,7 +361,7 @@ impl Batcher {
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
         let statements = match &item {
-            WriteItem::Request(request, _) | WriteItem::Conditional(request, ..) => {
+            WriteItem::Request(request, ..) | WriteItem::Conditional(request, ..) => {
                 request.statements.as_slice()
             }
             _ => &[],
@@ -368,9 +376,10 @@ impl Batcher {
             None => self.gate.share(timeout).await?,
         };
         let tag = item.tag();
+        let turn = item.turn();
         let mut proposed = self.enqueue(item, bytes, since, timeout).await?;
         let Some(request) = proposed.deferred.take() else { return Ok(proposed) };
-        Box::pin(self.enqueue(WriteItem::Deferred(request, tag), bytes, since, timeout)).await
+        Box::pin(self.enqueue(WriteItem::Deferred(request, tag, turn), bytes, since, timeout)).await
     }
 
     /// Waits until no hold blocks writes.
@@ -394,7 +403,7 @@ impl Batcher {
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
         let is_exclusive =
-            !matches!(&item, WriteItem::Request(request, _) if !mentions_rollback(request));
+            !matches!(&item, WriteItem::Request(request, ..) if !mentions_rollback(request));
         let deadline = timeout.map(|timeout| since + timeout);
         let units = u32::try_from(bytes / BACKLOG_UNIT_BYTES + 1).unwrap_or(u32::MAX);
         let permit = Arc::clone(&self.backlog).acquire_many_owned(units.min(self.backlog_units));
@@ -408,7 +417,7 @@ impl Batcher {
             Err(_) => return Err(Error::EnqueueTimeout),
         };
         let (response, mut outcome) = oneshot::channel();
-        let waiter = Waiter { response, _backlog_permit: permit };
+        let waiter = Waiter { response, _backlog_permit: permit, turn: item.turn() };
         let claim = ClaimOnDrop(Claim::default());
         let claimed = claim.0.clone();
         let scope = item.scope();
@@ -477,7 +486,7 @@ impl BatchLoop {
                 self.refuse(first, &mut next);
                 continue;
             };
-            long_entry::wait_for_end(&self.space.state.health, &self.consensus).await;
+            long_entry::wait_for_applier(&self.space.state.health, &self.space.replication).await;
             let batch = self.collect(first, &mut next);
             self.pipeline.requests_taken(batch.len());
             self.send(batch, slot).await;
@@ -530,7 +539,7 @@ impl BatchLoop {
 
     fn needs_own_entry(&self, proposal: &Proposal) -> bool {
         proposal.is_exclusive
-            || matches!(&proposal.item, WriteItem::Request(request, _)
+            || matches!(&proposal.item, WriteItem::Request(request, ..)
                 if lock(&self.disruptive).contains(request))
     }
 
@@ -561,8 +570,8 @@ impl BatchLoop {
                     waiter.respond(Err(Error::conflict(STALE_MARK)));
                     continue;
                 }
-                WriteItem::Request(request, _)
-                | WriteItem::Deferred(request, _)
+                WriteItem::Request(request, ..)
+                | WriteItem::Deferred(request, ..)
                 | WriteItem::Conditional(request, ..) => requests.push(request),
                 WriteItem::Maintenance(maintenance, _) => {
                     work = Some(Work::Maintenance(maintenance));

@@ -19,9 +19,10 @@ use crate::{
     Error,
     base::{
         command::{Payload, tag::Tag},
-        observe::metrics::Metrics,
+        observe::{cost::Demand, metrics::Metrics, shapes::Shape},
     },
     replication::raft::consensus::{Consensus, LEADERSHIP_INTERVAL, ProposalResult},
+    serving::admission::{Turn, unsettled::UnsettledWrite},
     serving::write::{
         disruptive::DisruptionRecorder,
         pipeline::{Pipeline, Slot},
@@ -54,12 +55,39 @@ pub(crate) struct ProposalOutcome {
 pub(super) struct Waiter {
     pub(super) response: oneshot::Sender<Result<ProposalOutcome, Error>>,
     pub(super) _backlog_permit: OwnedSemaphorePermit,
+    pub(super) turn: WriteTurn,
+}
+
+/// What a write holds until it is applied or dropped, even if its client goes in between.
+#[derive(Clone, Default)]
+pub(crate) struct WriteTurn(Option<Arc<HeldByWrite>>);
+
+struct HeldByWrite {
+    demand: Demand,
+    _turn: Option<Turn>,
+    _unsettled: UnsettledWrite,
+}
+
+impl WriteTurn {
+    pub(super) fn new(demand: Demand, turn: Option<Turn>, unsettled: UnsettledWrite) -> Self {
+        Self(Some(Arc::new(HeldByWrite { demand, _turn: turn, _unsettled: unsettled })))
+    }
+
+    /// The shapes of the write's statements.
+    pub(super) fn shapes(&self) -> &[Arc<Shape>] {
+        self.0.as_ref().map_or(&[], |held| held.demand.shapes())
+    }
 }
 
 impl Waiter {
     /// Wakes the client in `Batcher::submit`, unless it has stopped waiting.
     pub(super) fn respond(self, result: Result<ProposalOutcome, Error>) {
-        drop(self.response.send(result));
+        // In an overload most clients may have gone, and admission must learn the cost all the same.
+        if let Err(Ok(abandoned)) = self.response.send(result) {
+            for (shape, result) in self.turn.shapes().iter().zip(&abandoned.outcome.results) {
+                shape.cost.recent.record(result.elapsed);
+            }
+        }
     }
 
     /// Fails all requests of an entry.

@@ -33,6 +33,7 @@ use rq_sql::{
     classify::{Kind, Target, kind},
 };
 use rq_sqlite::{EntryRequest, Maintenance, Mode, TimedOutcome};
+use rq_storage::Execution;
 
 use self::parts::RequestPart;
 use crate::{
@@ -44,12 +45,13 @@ use crate::{
     },
     replication::ReplicationLayer,
     serving::{
+        admission::Admission,
         hosting::WriteHooks,
         kind::KindCache,
         write::{
             batcher::Batcher,
             disk_admission::{ClusterSpace, SpaceUse},
-            in_flight::ProposalOutcome,
+            in_flight::{ProposalOutcome, WriteTurn},
         },
     },
     state_machine::{StateLayer, current_entry::LONG_ENTRY},
@@ -72,6 +74,7 @@ pub(crate) struct Writes {
     /// Why the program has suspended all writes, if it has.
     pub(crate) refusal: Mutex<Option<String>>,
 
+    pub(crate) admission: Arc<Admission>,
     pub(crate) shapes: Arc<Shapes>,
 
     pub(crate) base: Arc<BaseLayer>,
@@ -95,6 +98,8 @@ impl Writes {
             (None, _) => Mode::Unified,
         };
         let request = EntryRequest { mode, transaction, statements };
+        let unsettled = self.admission.unsettled.add();
+
         self.wait_for_handover(timeout).await;
         if unless_changed.is_none() && self.batcher.holds.is_held() {
             // A restore can change the kind of the database, so the checks come after the wait.
@@ -105,14 +110,29 @@ impl Writes {
         if self.state.progress.entry_running_for(LONG_ENTRY).is_some() {
             timeout = timeout.into_iter().chain(self.base.options.limits.write_wait_max).min();
         }
+
         let _same_kind = self.kind.transition.read().await;
         self.admit_as(|| SpaceUse::of_request(&request.statements))?;
         self.kind.admit(&request.statements)?;
         if session.is_some() {
             self.base.options.check_own_database()?;
         }
+
+        // A conditional write passes holds, so it must not wait for the turns of writes that do not.
+        // In a simulation, measured costs would make the order differ between runs.
+        let demand = self.shapes.demand(&request.statements);
+        let mut turn = None;
+        if unless_changed.is_none() && self.base.environment.execution == Execution::Threads {
+            let waited = turn.insert(self.admission.write(&demand, timeout).await?).waited;
+            if let Some(waited) = waited {
+                timeout = timeout.map(|timeout| timeout.saturating_sub(waited));
+                self.admit_as(|| SpaceUse::of_request(&request.statements))?;
+            }
+        }
+        let turn = WriteTurn::new(demand, turn, unsettled);
+
         self.hosting.before_write().await;
-        let shapes = self.shapes.of(&request.statements);
+        let shapes = turn.shapes();
         let mut proposed = match parts::of(&request) {
             _ if let Some(mark) = unless_changed => {
                 accepted(self.batcher.propose_unless_changed(request, tag, mark).await?)?
@@ -123,15 +143,18 @@ impl Writes {
                     "a tagged write must fit into one entry".to_owned(),
                 ));
             }
-            Some(parts) => self.propose_parts(&request, parts, timeout).await?,
-            None => self.propose_one(request, tag, timeout).await?,
+            Some(parts) => self.propose_parts(&request, parts, timeout, &turn).await?,
+            None => self.propose_one(request, tag, timeout, &turn).await?,
         };
         for (shape, result) in shapes.iter().zip(&mut proposed.outcome.results) {
             if let Outcome::Error(error) = &mut result.outcome {
                 shape.add_advice(error);
             }
         }
-        self.count(&shapes, &proposed.outcome.results);
+
+        // The measured costs apply to the writes that the end of this turn admits.
+        self.count(shapes, &proposed.outcome.results);
+        drop(turn);
         self.hosting.wait_until_visible(proposed.index).await;
         Ok(proposed)
     }
@@ -250,10 +273,11 @@ impl Writes {
         request: EntryRequest,
         tag: Option<Tag>,
         timeout: Option<Duration>,
+        turn: &WriteTurn,
     ) -> Result<ProposalOutcome, Error> {
         let proposed = match maintenance(&request) {
             Some(maintenance) => self.maintain(maintenance, tag, timeout).await?,
-            None => self.batcher.propose(request, tag, timeout).await?,
+            None => self.batcher.propose(request, tag, timeout, turn.clone()).await?,
         };
         accepted(proposed)
     }
@@ -265,6 +289,7 @@ impl Writes {
         request: &EntryRequest,
         parts: Vec<RequestPart>,
         timeout: Option<Duration>,
+        turn: &WriteTurn,
     ) -> Result<ProposalOutcome, Error> {
         let mut results: Vec<Option<TimedOutcome>> = vec![None; request.statements.len()];
         let mut last = None;
@@ -281,7 +306,7 @@ impl Writes {
             let settings = part.settings.len();
             let statements = part.settings.into_iter().chain(statements).collect();
             let part = EntryRequest { statements, ..*request };
-            let proposed = match self.propose_one(part, None, timeout).await {
+            let proposed = match self.propose_one(part, None, timeout, turn).await {
                 // The parts before it are committed, so the request as a whole is neither done nor undone.
                 Err(error) if last.is_some() => {
                     return Err(Error::OutcomeUnknown(error.to_string()));

@@ -27,6 +27,7 @@ pub fn ranked<'a>(
             sum.runs += next.runs;
             sum.errors += next.errors;
             sum.conflicts += next.conflicts;
+            sum.waiting += next.waiting;
             sum.rows += next.rows;
             sum.scanned_rows += next.scanned_rows;
             sum.total_seconds += next.total_seconds;
@@ -140,6 +141,7 @@ mod tests {
             runs: runs.into(),
             errors: 0,
             conflicts: 0,
+            waiting: 0,
             rows: 0,
             scanned_rows: runs.into(),
             total_seconds: runs.into(),

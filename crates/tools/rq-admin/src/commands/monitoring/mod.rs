@@ -3,5 +3,6 @@
 pub mod diag;
 pub mod doctor;
 pub mod health;
+mod overload;
 pub mod status;
 pub mod tls;

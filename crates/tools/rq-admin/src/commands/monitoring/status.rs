@@ -20,7 +20,7 @@ use rq_terminal::{
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::tls;
+use super::{overload, tls};
 use crate::{
     Context,
     cli::Status,
@@ -62,7 +62,8 @@ pub(crate) async fn collect(client: &Client) -> Result<(Cluster, Verdict), Failu
     let cluster = Cluster::survey_any_release(client).await?;
     let probed = tls::problems(client, &cluster).await;
     let served = if probed.is_empty() { request_verdict(client, &cluster).await } else { None };
-    let verdict = served.unwrap_or_else(|| Verdict::of(&cluster, probed));
+    let mut verdict = served.unwrap_or_else(|| Verdict::of(&cluster, probed));
+    overload::name_statements(client, &cluster, &mut verdict).await;
     Ok((cluster, verdict))
 }
 

@@ -49,6 +49,7 @@ use crate::{
         forward::Leader,
         message::{ForwardedCall, RpcRequest, RpcResponse},
     },
+    serving::write::in_flight::WriteTurn,
     serving::{hosting::mount::Mounts, read::gather::ResultCollector},
 };
 
@@ -284,7 +285,8 @@ impl Directories {
             admitted => admitted?,
         }
         let request = EntryRequest { mode: Mode::Execute, transaction: true, statements };
-        let outcome = writes.batcher.propose(request, None, None).await?.outcome;
+        let outcome =
+            writes.batcher.propose(request, None, None, WriteTurn::default()).await?.outcome;
         if let Some(error) = outcome.error {
             return Err(Error::of_entry(error).into());
         }

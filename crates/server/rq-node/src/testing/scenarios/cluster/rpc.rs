@@ -45,7 +45,14 @@ impl Cluster {
         time_left: Option<Duration>,
     ) -> RpcResponse {
         let cluster = to.node.inner().base.identity.id();
-        let request = Envelope { origin: None, cluster, credentials: None, time_left, operation };
+        let request = Envelope {
+            origin: None,
+            is_admitted: false,
+            cluster,
+            credentials: None,
+            time_left,
+            operation,
+        };
         RpcResponse::decode(self.given(to, request.encode()).await).unwrap()
     }
 }
@@ -237,8 +244,14 @@ async fn a_member_reports_its_status_under_its_own_id_and_within_its_cluster() {
     assert_eq!(error.to_string(), format!("node {} has taken over its address", target.name));
 
     let operation = RpcRequest::Status(target.name.clone());
-    let request =
-        Envelope { origin: None, cluster: None, credentials: None, time_left: None, operation };
+    let request = Envelope {
+        origin: None,
+        is_admitted: false,
+        cluster: None,
+        credentials: None,
+        time_left: None,
+        operation,
+    };
     let response = RpcResponse::decode(cluster.given(target, request.encode()).await).unwrap();
     assert!(matches!(response, RpcResponse::Failed(_)));
     cluster.close().await;

@@ -1,0 +1,222 @@
+//! Decides when a request may begin its work, so that overload only makes requests wait.
+//!
+//! A request that waits here holds no thread, connection or log entry, and is forgotten when its
+//! client goes. Its *cost* is the time that statements of its shapes have recently taken. There is
+//! one [`Gate`] for each resource:
+//!
+//! | resource | what may run at once |
+//! |---|---|
+//! | The leader's writer | Writes that cost [`WRITE_BUDGET`] in all, and none during a long entry |
+//! | Threads for cheap, medium and heavy reads | For each kind, as many as the cores can serve. Reads that have run far longer than expected count only towards a limit that follows from the memory |
+//! | The connections to the leader | [`FORWARDED_MAX`] costly requests, so that cheap ones still find a place |
+//!
+//! `policy` decides the order in which a gate admits its waiting requests, and `unsettled` lets a
+//! strong read wait for the writes that have arrived before it.
+//!
+//! These never wait here: Raft, reads that are short enough for an async worker, the holder of the
+//! write lock, and the commits of mounts.
+
+mod gate;
+mod policy;
+mod threads;
+pub(crate) mod unsettled;
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use tokio::task::JoinHandle;
+
+pub use self::gate::GateStatus;
+pub(crate) use self::gate::Turn;
+use self::{
+    gate::{Gate, Running},
+    policy::Class,
+    unsettled::UnsettledWrites,
+};
+use crate::{
+    ClientScope, Error, Impairment,
+    base::observe::cost::Demand,
+    replication::ReplicationLayer,
+    state_machine::{current_entry::LONG_ENTRY, progress::Progress},
+};
+
+/// A request is cheap if it costs less than this.
+pub(crate) const CHEAP_COST: Duration = Duration::from_millis(5);
+/// A read is heavy if it costs at least this.
+const HEAVY_COST: Duration = Duration::from_millis(250);
+/// The cost of the writes that may be proposed and not yet applied, besides two round trips.
+const WRITE_BUDGET: Duration = Duration::from_millis(150);
+/// A running read leaves its core to a waiting one after this time, or after three times the cost
+/// of the waiting one if that is longer. So a report or a paused export blocks no other read.
+const READ_OVERDUE_MIN: Duration = Duration::from_millis(250);
+/// The memory for which a node may have one thread for reads of each kind.
+const MEMORY_PER_READ_THREAD: u64 = 32 << 20;
+/// How many costly requests a node forwards at a time. It may forward 240 writes in all.
+const FORWARDED_MAX: usize = 192;
+/// The node is overloaded while a request has waited for this long.
+const OVERLOAD_WAIT: Duration = Duration::from_secs(1);
+
+/// Admits the requests of this node; see the module documentation.
+#[derive(Debug)]
+pub(crate) struct Admission {
+    writes: Arc<Gate>,
+    cheap_reads: Arc<Gate>,
+    medium_reads: Arc<Gate>,
+    heavy_reads: Arc<Gate>,
+    forwarded: Arc<Gate>,
+    pub(crate) unsettled: Arc<UnsettledWrites>,
+}
+
+impl Admission {
+    pub(crate) fn new(
+        memory_bytes: u64,
+        progress: Arc<Progress>,
+        replication: Weak<ReplicationLayer>,
+    ) -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let threads = usize::try_from(memory_bytes / MEMORY_PER_READ_THREAD).unwrap_or(usize::MAX);
+        let threads = threads.clamp(8, 128);
+
+        // Reads also wait for the disk, so a core serves more than one.
+        let reads = |active_max: usize| {
+            Gate::new(move |running: &Running, cost| {
+                let overdue = READ_OVERDUE_MIN.max(cost.saturating_mul(3));
+                running.count() < threads && running.younger_than(overdue) < active_max
+            })
+        };
+
+        let writes = Gate::new(move |running: &Running, _| {
+            let Some(replication) = replication.upgrade() else { return true };
+            let consensus = &replication.consensus;
+
+            // The cost of a long entry was unknown, or is beyond the budget.
+            if progress.entry_running_for(LONG_ENTRY).is_some() {
+                return !consensus.leads();
+            }
+            running.cost < WRITE_BUDGET + consensus.round_trips(2)
+        });
+
+        Self {
+            writes,
+            cheap_reads: reads(8 * cores),
+            medium_reads: reads(2 * cores),
+            heavy_reads: reads(cores.max(2)),
+            forwarded: Gate::new(|running: &Running, _| running.count() < FORWARDED_MAX),
+            unsettled: Arc::default(),
+        }
+    }
+
+    /// Waits until the leader may propose a write. Keep the turn until the write is applied.
+    ///
+    /// # Errors
+    /// The timeout has expired, or too many requests wait. The write was not done.
+    pub(crate) async fn write(
+        &self,
+        demand: &Demand,
+        timeout: Option<Duration>,
+    ) -> Result<Turn, Error> {
+        // Queued writes keep their order, and their clients have had a response already.
+        let scope = ClientScope::current();
+        let class = if scope.origin().is_some_and(|origin| origin.queued_requests > 0) {
+            Class::InOrder
+        } else if demand.is_first() || demand.cost() < CHEAP_COST {
+            Class::Cheap
+        } else {
+            class_of_costly(&scope)
+        };
+
+        let turn = self.writes.admit(demand, class, timeout).await?;
+        if class == Class::Ordinary {
+            scope.mark_admitted();
+        }
+        Ok(turn)
+    }
+
+    /// Waits until a read may take a thread, and then calls `begin` for the work of that thread.
+    /// Without a `demand`, the read counts as cheap.
+    ///
+    /// # Errors
+    /// The deadline has passed, or too many requests wait.
+    pub(crate) async fn read<T: Send + 'static, W: FnOnce() -> T + Send + 'static>(
+        &self,
+        demand: Option<Demand>,
+        deadline: Option<std::time::Instant>,
+        begin: impl FnOnce() -> W,
+    ) -> Result<JoinHandle<T>, Error> {
+        let timeout = deadline.map(|it| it.saturating_duration_since(std::time::Instant::now()));
+        let demand = demand.unwrap_or_default();
+        let cost = demand.cost();
+        if demand.is_measured() && cost < CHEAP_COST {
+            let turn = self.cheap_reads.admit(&demand, Class::InOrder, timeout).await?;
+            return Ok(tokio::task::spawn_blocking(during(turn, begin())));
+        }
+
+        let scope = ClientScope::current();
+        let class = if demand.is_first() { Class::Cheap } else { class_of_costly(&scope) };
+        let gate = if cost < HEAVY_COST { &self.medium_reads } else { &self.heavy_reads };
+        let turn = gate.admit(&demand, class, timeout).await?;
+        if !demand.is_measured() {
+            return Ok(tokio::task::spawn_blocking(during(turn, begin())));
+        }
+        scope.mark_admitted();
+        Ok(threads::spawn_at_low_priority(during(turn, begin())))
+    }
+
+    /// Waits until a request may be forwarded. A request that is not known to be costly needs no turn.
+    ///
+    /// # Errors
+    /// The timeout has expired, or too many requests wait. The request was not sent.
+    pub(crate) async fn forward(
+        &self,
+        demand: &Demand,
+        timeout: Duration,
+    ) -> Result<Option<Turn>, Error> {
+        if !demand.is_measured() || demand.cost() < CHEAP_COST {
+            return Ok(None);
+        }
+        let class = class_of_costly(&ClientScope::current());
+        self.forwarded.admit(demand, class, Some(timeout)).await.map(Some)
+    }
+
+    /// The state of the gates for reads, for writes and for forwarded requests, with those names.
+    pub(crate) fn status(&self) -> [(&'static str, GateStatus); 3] {
+        let reads = [&self.cheap_reads, &self.medium_reads, &self.heavy_reads];
+        [
+            (
+                "read",
+                reads
+                    .iter()
+                    .map(|gate| gate.status())
+                    .fold(GateStatus::default(), GateStatus::merge),
+            ),
+            ("write", self.writes.status()),
+            ("forwarded", self.forwarded.status()),
+        ]
+    }
+
+    /// Reports an overload. Writes that wait for a single long entry are reported with that entry.
+    pub(crate) fn impairment(&self, progress: &Progress) -> Option<Impairment> {
+        let [(_, reads), (_, writes), (_, forwarded)] = self.status();
+        let is_entry_long = progress.entry_running_for(OVERLOAD_WAIT).is_some();
+        let all = if is_entry_long { reads } else { reads.merge(writes).merge(forwarded) };
+        (all.longest_wait >= OVERLOAD_WAIT).then_some(Impairment::Overloaded {
+            waiting: all.waiting,
+            seconds: all.longest_wait.as_secs(),
+        })
+    }
+}
+
+/// A pipeline or a transaction waits like other requests only once.
+fn class_of_costly(scope: &ClientScope) -> Class {
+    if scope.is_admitted() { Class::InOrder } else { Class::Ordinary }
+}
+
+/// Wraps `work` so that the turn ends with it, even if its client has gone before.
+fn during<T>(turn: Turn, work: impl FnOnce() -> T) -> impl FnOnce() -> T {
+    move || {
+        let _turn = turn;
+        work()
+    }
+}

@@ -1,0 +1,155 @@
+//! The order in which waiting requests are admitted. Nothing here reads a clock or takes a lock.
+//!
+//! 1. Cheap requests, and others that keep their order, go before ordinary ones. After
+//!    [`PREFERRED_WORK_MAX`] of their work, one ordinary request goes, so that none starves.
+//! 2. Ordinary requests go in the order of their arrival.
+//! 3. While clients give up, the newest ordinary request goes first instead. The oldest belongs to
+//!    a client that is about to give up, so serving it would be wasted work.
+//! 4. A request that has waited longer than those clients did has a patient client, and goes
+//!    before the newest.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use tokio::time::Instant;
+
+/// How much work of the preferred classes may pass a waiting ordinary request.
+const PREFERRED_WORK_MAX: Duration = Duration::from_millis(150);
+/// For how long a client that has given up affects the order.
+const IMPATIENCE_LIFETIME: Duration = Duration::from_secs(3);
+/// How much longer than an impatient client a patient one must have waited.
+const PATIENCE_MARGIN: Duration = Duration::from_millis(300);
+
+/// How a request is ordered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Class {
+    /// Preferred, for as long as the request is expected to be cheap.
+    Cheap,
+    /// Preferred, whatever the request costs.
+    InOrder,
+    Ordinary,
+}
+
+/// A waiting request.
+#[derive(Debug)]
+pub(super) struct Waiting<T> {
+    pub(super) class: Class,
+    pub(super) since: Instant,
+    pub(super) request: T,
+}
+
+/// The waiting requests by their tickets, which increase with the time of arrival.
+#[derive(Debug)]
+pub(super) struct Line<T> {
+    preferred: BTreeMap<u64, Waiting<T>>,
+    ordinary: BTreeMap<u64, Waiting<T>>,
+    /// The cost of the preferred requests that were admitted since the last ordinary one.
+    preferred_work: Duration,
+    /// When an ordinary request was last given up.
+    last_abandoned: Option<Instant>,
+    /// The longest recent wait of such a request, and when it ended.
+    longest_abandoned_wait: Option<(Duration, Instant)>,
+}
+
+impl<T> Line<T> {
+    pub(super) fn new() -> Self {
+        Self {
+            preferred: BTreeMap::new(),
+            ordinary: BTreeMap::new(),
+            preferred_work: Duration::ZERO,
+            last_abandoned: None,
+            longest_abandoned_wait: None,
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.preferred.len() + self.ordinary.len()
+    }
+
+    pub(super) fn preferred_len(&self) -> usize {
+        self.preferred.len()
+    }
+
+    pub(super) fn ordinary_len(&self) -> usize {
+        self.ordinary.len()
+    }
+
+    /// When the request that has waited longest arrived.
+    pub(super) fn oldest_arrival(&self) -> Option<Instant> {
+        let firsts = [&self.preferred, &self.ordinary].map(|class| class.values().next());
+        firsts.into_iter().flatten().map(|waiting| waiting.since).min()
+    }
+
+    pub(super) fn push(&mut self, ticket: u64, waiting: Waiting<T>) {
+        match waiting.class {
+            Class::Cheap | Class::InOrder => self.preferred.insert(ticket, waiting),
+            Class::Ordinary => self.ordinary.insert(ticket, waiting),
+        };
+    }
+
+    /// The request to admit next, and its ticket.
+    pub(super) fn next(&self, now: Instant) -> Option<(u64, &Waiting<T>)> {
+        let preferred = self.preferred.first_key_value();
+        let ordinary = self.next_ordinary(now);
+        let next = if self.preferred_work < PREFERRED_WORK_MAX {
+            preferred.or(ordinary)
+        } else {
+            ordinary.or(preferred)
+        };
+        next.map(|(ticket, waiting)| (*ticket, waiting))
+    }
+
+    fn next_ordinary(&self, now: Instant) -> Option<(&u64, &Waiting<T>)> {
+        let oldest = self.ordinary.first_key_value()?;
+        match self.patience(now) {
+            Some(patience) if now - oldest.1.since <= patience + PATIENCE_MARGIN => {
+                self.ordinary.last_key_value()
+            }
+            _ => Some(oldest),
+        }
+    }
+
+    /// How long the clients that are giving up have waited; `None` if none is.
+    fn patience(&self, now: Instant) -> Option<Duration> {
+        if now - self.last_abandoned? >= IMPATIENCE_LIFETIME {
+            return None;
+        }
+        self.longest_abandoned_wait.map(|(wait, _)| wait)
+    }
+
+    /// Removes a request that is admitted at this cost.
+    pub(super) fn admit(&mut self, ticket: u64, cost: Duration) -> Option<Waiting<T>> {
+        if let Some(waiting) = self.preferred.remove(&ticket) {
+            if !self.ordinary.is_empty() {
+                self.preferred_work += cost;
+            }
+            return Some(waiting);
+        }
+        self.preferred_work = Duration::ZERO;
+        self.ordinary.remove(&ticket)
+    }
+
+    /// Makes a request ordinary that has turned out not to be cheap.
+    pub(super) fn demote(&mut self, ticket: u64) {
+        if let Some(waiting) = self.preferred.remove(&ticket) {
+            self.push(ticket, Waiting { class: Class::Ordinary, ..waiting });
+        }
+    }
+
+    /// Removes a request whose client has given up, unless it was admitted already.
+    pub(super) fn abandon(&mut self, ticket: u64, now: Instant) -> Option<Waiting<T>> {
+        let Some(waiting) = self.ordinary.remove(&ticket) else {
+            return self.preferred.remove(&ticket);
+        };
+
+        let wait = now - waiting.since;
+        let is_longest = |(longest, ended)| wait >= longest || now - ended >= IMPATIENCE_LIFETIME;
+        if self.longest_abandoned_wait.is_none_or(is_longest) {
+            self.longest_abandoned_wait = Some((wait, now));
+        }
+        self.last_abandoned = Some(now);
+        Some(waiting)
+    }
+}
+
+#[cfg(test)]
+mod tests;

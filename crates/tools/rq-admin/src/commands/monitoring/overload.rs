@@ -1,0 +1,40 @@
+//! Finds the statement that overloads a node. `/status` holds no SQL, so that takes another request.
+
+use rq_api::{bodies::Statements, paths};
+use rq_client::{Client, Request};
+use rq_health::{ImpairmentKind, Problem, Verdict};
+use tokio::time::timeout;
+
+use crate::cluster::{Cluster, MEMBER_TIMEOUT, Member, MemberRequests as _};
+
+/// How much of a statement is shown.
+const SHOWN_CHARACTERS: usize = 200;
+
+/// Adds a problem that names the statement, if a node is overloaded and the user may read it.
+pub(super) async fn name_statements(client: &Client, cluster: &Cluster, verdict: &mut Verdict) {
+    // Costly requests wait on the node that forwards them too, but the leader has run them.
+    let overloaded = cluster.members.iter().filter(|member| is_overloaded(member));
+    let Some(member) = overloaded.max_by_key(|member| member.is_leader()) else { return };
+    let Ok(Some(statements)) = timeout(MEMBER_TIMEOUT, statements_of(member, client)).await else {
+        return;
+    };
+
+    let waiting = statements.statements.into_iter().filter(|counts| counts.waiting > 0);
+    if let Some(counts) = waiting.max_by_key(|counts| counts.waiting) {
+        let sql = counts.sql.replace(char::is_control, " ");
+        let what = format!("the cluster is overloaded by: {sql:.SHOWN_CHARACTERS$}");
+        let advice = "give that statement an index, or send it less often";
+        verdict.problems.insert(0, Problem::new(what, advice));
+    }
+}
+
+fn is_overloaded(member: &Member) -> bool {
+    let mut impairments = member.state.iter().flat_map(|state| &state.impairments);
+    impairments.any(|impairment| impairment.kind == ImpairmentKind::Overloaded)
+}
+
+async fn statements_of(member: &Member, client: &Client) -> Option<Statements> {
+    let mut response =
+        member.client(client).ok()?.send(Request::get(paths::STATEMENTS)).await.ok()?;
+    serde_json::from_slice(&response.bytes().await.ok()?).ok()
+}
