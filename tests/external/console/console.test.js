@@ -81,11 +81,13 @@ describe("tables", () => {
     await execute("UPDATE notes SET text = hex(zeroblob(100000)) WHERE text = 1");
     const { page } = await visit(`${address}#tables/notes`);
     await page.getByRole("button", { name: "The whole value" }).click();
-    assert.match(await page.locator("#value-text").innerText(), /^0{2000}… \(200000 bytes in total\)$/);
+    await page.locator("#value[open]").waitFor();
+    assert.equal((await page.locator("#value-text").innerText()).length, 200_000);
     await page.keyboard.press("Escape");
     await page.getByRole("link", { name: "SQL" }).click();
     await run(page, "SELECT text FROM notes LIMIT 1");
     await page.getByRole("button", { name: "The whole value" }).click();
+    await page.locator("#value[open]").waitFor();
     assert.equal((await page.locator("#value-text").innerText()).length, 200_000);
   });
 });
@@ -152,7 +154,55 @@ describe("the editor", () => {
     await run(page, "CREATE TEMP TABLE few AS SELECT * FROM notes LIMIT 3; SELECT count(*) FROM few");
     assert.deepEqual(await rows(page, "Result"), [["3"]]);
     await run(page, "SELECT 1; INSERT INTO notes VALUES ('new'); SELECT last_insert_rowid()");
-    assert.deepEqual(await rows(page, "Result"), [["251"]]);
+    assert.deepEqual(await rows(page, "Result"), [["1"], ["251"]]);
+    await run(page, "CREATE TEMP TABLE few (a); BEGIN; INSERT INTO few VALUES (5); COMMIT; SELECT a FROM few");
+    assert.deepEqual(await rows(page, "Result"), [["5"]]);
+  });
+
+  test("reports the failure of a script that shares state like that of any other", async () => {
+    const { page } = await visit(`${address}#sql`);
+    const insert = "INSERT INTO notes VALUES ('new')";
+    const kept =
+      "Statement 3 of 4 failed. 1 statement was not run. Changes committed by the first 2 statements remain.";
+    for (const [first, second, failure, count] of /** @type {const} */ ([
+      ["PRAGMA recursive_triggers = ON", insert, kept, 251],
+      [insert, "SELECT last_insert_rowid()", kept, 252],
+      ["CREATE TEMP TABLE few (a)", insert, "Statement 3 of 4 failed. Nothing was changed", 252],
+    ])) {
+      await run(page, `${first};\n${second};\nSELECT nmae FROM users;\nDELETE FROM notes`);
+      assert.ok((await page.locator("#results > :first-child").innerText()).startsWith(failure), first);
+      assert.equal(await page.locator(".result").count(), 3);
+      await page.getByRole("button", { name: "Line 3, column 8" }).waitFor();
+      assert.deepEqual(await execute("SELECT count(*) FROM notes"), [[count]]);
+    }
+  });
+
+  test("applies a setting to the rest of its script, and refuses one that it would forget", async () => {
+    const { page } = await visit(`${address}#sql`);
+    await run(page, "PRAGMA case_sensitive_like = ON; SELECT 'a' LIKE 'A'; BEGIN; SELECT 'b' LIKE 'B'; COMMIT");
+    assert.deepEqual(await rows(page, "Result"), [["0"], ["0"]]);
+    for (const isAtomic of [false, true]) {
+      await page.getByLabel("All or nothing").setChecked(isAtomic);
+      for (const [sql, refusal] of /** @type {const} */ ([
+        ["PRAGMA foreign_keys = ON", /set "Foreign keys"/],
+        ["PRAGMA foreign_keys = OFF", /set "Foreign keys"/],
+        ["PRAGMA recursive_triggers = ON; PRAGMA legacy_alter_table = ON", /lasts only for its request/],
+        ["CREATE TEMP TABLE few (a)", /lasts only for its request/],
+      ])) {
+        await run(page, sql);
+        assert.match(await page.locator("#results").innerText(), refusal, sql);
+      }
+    }
+  });
+
+  test("says that a write has changed no row, and keeps its text through a reload", async () => {
+    const { page } = await visit(`${address}#sql`);
+    await run(page, "UPDATE users SET rate = 0 WHERE id = 404");
+    await page.getByText("0 rows changed").waitFor();
+    await page.locator("#statements").fill("SELECT 'not run yet'");
+    await page.reload();
+    await page.locator("#sql").waitFor();
+    assert.equal(await page.locator("#statements").inputValue(), "SELECT 'not run yet'");
   });
 
   test("does all or nothing", async () => {
@@ -365,7 +415,7 @@ describe("history", () => {
     const write = page.locator("#history-list > details").first();
     await write.getByText("users: 2 updated").click();
     const id = await write.locator("strong").innerText();
-    await write.getByText(`rqctl undo ${id}`).waitFor();
+    await write.getByText(`rqctl undo ${id} --host ${front.origin}${PREFIX}`).waitFor();
     assert.deepEqual(await write.getByRole("cell", { name: "id = " }).allTextContents(), ["id = 1", `id = ${BIG}`]);
     await write.getByRole("cell", { name: "name = 'Ada'" }).waitFor();
     assert.equal(await write.locator("img, script, button").count(), 0);
@@ -429,6 +479,22 @@ describe("changes", () => {
     assert.deepEqual(faults, []);
   });
 
+  test("have a gap if the connection breaks before the first one", async () => {
+    changes = (_query, response) => response.writeHead(200).end("\n");
+    const { page } = await visit(`${address}#changes`);
+    await page.getByRole("button", { name: "Follow" }).click();
+    await page.getByText("changes during the reconnection are not shown").first().waitFor();
+  });
+
+  test("show values as Tables does", async () => {
+    const { page } = await visit(`http://${NODE}/console/#changes`);
+    await page.getByRole("button", { name: "Follow" }).click();
+    await page.getByText("Waiting for changes").waitFor();
+    await execute("INSERT INTO users VALUES (2, 'Grace', x'00ff', 2.0)");
+    await page.getByText("users 2").waitFor();
+    assert.deepEqual(await page.locator("#changes-list ins").allInnerTexts(), ["2", "Grace", "x'00ff'", "2.0"]);
+  });
+
   test("a node without them says so", async () => {
     const { page } = await visit(`${address}#changes`);
     for (const [status, body, sentence] of /** @type {const} */ ([
@@ -452,7 +518,7 @@ describe("users", () => {
     await run(page, "SELECT 1 AS allowed");
     assert.deepEqual(await rows(page, "Result"), [["1"]]);
     await run(page, "CREATE TABLE t (a)");
-    await page.locator("#results .problem").waitFor();
+    await page.getByText("Writing needs the permission execute").waitFor();
     await page.getByRole("link", { name: "Cluster" }).click();
     await page.locator("#cluster").getByText("This needs the permission status.").waitFor();
     await page.getByRole("link", { name: "Backup" }).click();

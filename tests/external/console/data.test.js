@@ -38,6 +38,89 @@ test("rows are filtered, counted and exported, and a filter's value is never SQL
   assert.deepEqual(faults, []);
 });
 
+test("a filter compares dates as text, and finds letters in any case", async () => {
+  await execute(
+    "CREATE TABLE orders (day DATE, item)",
+    "INSERT INTO orders VALUES ('2023-12-31', 'café'), ('2024-01-01', 'ÉCLAIR'), ('2025-06-01', 'a*[b] ΟΔΟΣ')",
+  );
+  const { page } = await visit(address);
+  for (const [column, operator, value, expected] of /** @type {const} */ ([
+    ["day", "≥", "2024", ["2024-01-01", "2025-06-01"]],
+    ["day", "<", "2024", ["2023-12-31"]],
+    ["item", "contains", "É", ["2023-12-31", "2024-01-01"]],
+    ["item", "contains", "οδος", ["2025-06-01"]],
+    ["item", "contains", "*[B]", ["2025-06-01"]],
+    ["item", "contains", "?", []],
+  ])) {
+    await page.goto(`${address}#tables/orders?${new URLSearchParams({ column, operator, value })}`);
+    await page.getByRole("button", { name: `Remove the filter ${column} ${operator} ${value}` }).waitFor();
+    await page.getByRole("heading", { name: `orders ${expected.length} of 3 rows` }).waitFor();
+    const days = async () => (await rows(page, "Rows of orders")).map(([day]) => day);
+    await eventually(async () => assert.deepEqual(await days(), expected));
+  }
+});
+
+test("the order of a table outlasts a filter and the way back", async () => {
+  const { page } = await visit(`${address}#tables/notes`);
+  const startsWith = (/** @type {string} */ first) =>
+    eventually(async () => assert.deepEqual((await rows(page, "Rows of notes"))[0], [first]));
+  await page.getByRole("button", { name: "text" }).click({ clickCount: 2 });
+  await startsWith("250");
+  await page.getByLabel("Filter value").fill("7");
+  await page.getByRole("button", { name: "Filter", exact: true }).click();
+  await startsWith("247");
+  await page.goBack();
+  await startsWith("250");
+  await page.getByRole("button", { name: "text" }).click();
+  await startsWith("1");
+});
+
+test("a shortened value keeps its characters whole, and a view has its whole value", async () => {
+  const family = "👩‍👩‍👧";
+  await execute(
+    `UPDATE notes SET text = '${"a".repeat(37)}${family}' || hex(zeroblob(2000)) WHERE rowid = 2`,
+    "CREATE VIEW long AS SELECT text FROM notes",
+  );
+  const { page } = await visit(`${address}#tables/long`);
+  await page.getByRole("button", { name: "The whole value" }).click();
+  await page.locator("#value[open]").waitFor();
+  assert.equal((await page.locator("#value-text").innerText()).length, 37 + family.length + 4000);
+  await page.keyboard.press("Escape");
+  assert.deepEqual((await rows(page, "Rows of long"))[1], [`${"a".repeat(37)} …`]);
+  await execute("DROP VIEW long");
+});
+
+test("an edit changes only what was edited, and a generated column has no editor", async () => {
+  const lines = "'one' || char(13) || 'two' || char(13, 10) || 'three' || char(10)";
+  await execute(
+    "CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT, twice AS (id * 222))",
+    `INSERT INTO orders VALUES (1, ${lines}), (2, 'odd' || CAST(x'ff' AS TEXT))`,
+  );
+  const { page } = await visit(`${address}#tables/orders`);
+  const value = page.getByLabel("New value");
+  const save = async () => {
+    await page.getByRole("button", { name: "Run this UPDATE" }).click();
+    await page.locator("#cell").waitFor({ state: "hidden" });
+  };
+  await page.getByRole("cell", { name: "444" }).dblclick();
+  assert.ok(await page.locator("#cell").isHidden());
+
+  await page.getByRole("cell", { name: "odd" }).dblclick();
+  await save();
+  await page.getByRole("row", { name: "222" }).getByRole("button", { name: "Edit" }).click();
+  await value.fill("one\n2\nthree\n");
+  await save();
+  assert.deepEqual(
+    await execute(`SELECT item IN (replace(${lines}, 'two', '2'), 'odd' || CAST(x'ff' AS TEXT)) FROM orders`),
+    [[1], [1]],
+  );
+
+  await page.route(/db\/execute/, (route) => route.abort());
+  await page.getByRole("cell", { name: "odd" }).dblclick();
+  await page.getByRole("button", { name: "Run this UPDATE" }).click();
+  await page.getByText("The edit may have been made").waitFor();
+});
+
 test("foreign keys are links in both directions, and the structure has them and the indexes", async () => {
   await execute(
     "CREATE TABLE orders (item TEXT NOT NULL DEFAULT 'tea', user INT REFERENCES USERS ON DELETE CASCADE)",

@@ -68,6 +68,9 @@ test("the overview follows a cluster through its failures", async (t) => {
 
   await nodes[1].kill();
   await agreement(page, host, /^No leader: writes are refused$/m);
+  await page.getByRole("link", { name: "Tables" }).click();
+  await page.getByText("The cluster has no leader.").waitFor();
+  await page.getByRole("link", { name: "Overview" }).click();
   await nodes[0].kill();
   await page.getByText("The state of the cluster is unknown").waitFor();
   assert.equal(await page.locator("#role").innerText(), "Unreachable");

@@ -148,7 +148,30 @@ test("an open transaction is listed, and can be aborted", async () => {
     page.waitForResponse((response) => response.request().method() === "DELETE"),
     page.getByRole("button", { name: "Continue" }).click(),
   ]);
-  await finish(page, "Commit");
-  await page.getByText("The transaction was rolled back.").waitFor();
+  await eventually(async () => assert.equal(await state(page), "Transaction aborted"));
+  await finish(page, "Roll back");
   await eventually(async () => assert.deepEqual(await execute("SELECT rate FROM users WHERE id = 1"), [[0.5]]));
+});
+
+test("a follower lists and cancels the transactions and reads of the leader", async () => {
+  const { nodes } = await (await fetch(`http://${NODE}/nodes?ver=2`)).json();
+  const [leader, follower] = [true, false].map((role) => nodes.find((/** @type {any} */ it) => it.leader === role));
+  const owner = await visit(`${leader.api_addr}/console/#sql`);
+  await run(owner.page, "BEGIN; UPDATE users SET rate = 8 WHERE name = 'Ada'");
+  const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
+  const reading = fetch(`${leader.api_addr}/db/query?q=${encodeURIComponent(endless)}`);
+
+  const { page, faults } = await visit(`${follower.api_addr}/console/#activity`);
+  for (const [region, sql, action] of /** @type {const} */ ([
+    ["Running requests", /WITH RECURSIVE/, "Cancel"],
+    ["Open transactions", /UPDATE users SET rate/, "Abort"],
+  ])) {
+    const listed = page.getByRole("region", { name: region }).getByRole("row", { name: sql });
+    await listed.getByRole("button", { name: action }).press("Enter");
+    await page.getByRole("button", { name: "Continue" }).click();
+  }
+  assert.match(await (await reading).text(), /cancel/);
+  await eventually(async () => assert.equal(await state(owner.page), "Transaction aborted"));
+  await finish(owner.page, "Roll back");
+  assert.deepEqual(faults, []);
 });

@@ -6,12 +6,25 @@
 //! ```
 //!
 //! Keys within `before` and `after` are sorted. BLOBs are base64, infinite numbers are the strings `Infinity` and
-//! `-Infinity`.
+//! `-Infinity`, unless the client asks for [exact](Values::Exact) values.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rq_sql::{ChangeKind, RowChange, Value};
 
-use crate::json::{write_integer, write_real, write_string, write_unsigned};
+use crate::json::{
+    write_byte_array, write_exact_real, write_integer, write_real, write_string, write_unsigned,
+};
+
+/// How the values of a changed row are written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Values {
+    /// Not at all: an event has only its row IDs.
+    Omitted,
+    /// As rqlite writes them.
+    Plain,
+    /// As in a result with the parameter `exact`, so that each shows its type.
+    Exact,
+}
 
 /// Appends the changes of one entry.
 pub fn write_entry(
@@ -19,7 +32,7 @@ pub fn write_entry(
     index: u64,
     clock_ms: i64,
     changes: &[RowChange],
-    row_ids_only: bool,
+    form: Values,
 ) {
     out.extend_from_slice(b"{\"index\":");
     write_unsigned(out, index);
@@ -32,7 +45,7 @@ pub fn write_entry(
         if number > 0 {
             out.push(b',');
         }
-        write_event(out, change, row_ids_only);
+        write_event(out, change, form);
     }
     out.extend_from_slice(b"]}");
 }
@@ -59,7 +72,7 @@ pub fn begin_envelope(out: &mut Vec<u8>, service_id: &str, node_id: &str) {
     out.extend_from_slice(b",\"payload\":[");
 }
 
-fn write_event(out: &mut Vec<u8>, change: &RowChange, row_ids_only: bool) {
+fn write_event(out: &mut Vec<u8>, change: &RowChange, form: Values) {
     out.extend_from_slice(match change.kind {
         ChangeKind::Insert => b"{\"op\":\"INSERT\"",
         ChangeKind::Update => b"{\"op\":\"UPDATE\"",
@@ -75,13 +88,13 @@ fn write_event(out: &mut Vec<u8>, change: &RowChange, row_ids_only: bool) {
             write_integer(out, rowid);
         }
     }
-    if !row_ids_only {
+    if form != Values::Omitted {
         let mut order: Vec<_> = change.table.columns.iter().enumerate().collect();
         order.sort_unstable_by_key(|(_, name)| name.as_bytes());
         for (key, values) in [("before", &change.before), ("after", &change.after)] {
             if !values.is_empty() {
                 out.extend_from_slice(format!(",\"{key}\":").as_bytes());
-                write_row(out, &order, values);
+                write_row(out, &order, values, form);
             }
         }
         if let Some(error) = &change.error {
@@ -92,7 +105,7 @@ fn write_event(out: &mut Vec<u8>, change: &RowChange, row_ids_only: bool) {
     out.push(b'}');
 }
 
-fn write_row(out: &mut Vec<u8>, order: &[(usize, &String)], values: &[Value]) {
+fn write_row(out: &mut Vec<u8>, order: &[(usize, &String)], values: &[Value], form: Values) {
     out.push(b'{');
     for (number, (column, name)) in order.iter().enumerate() {
         if number > 0 {
@@ -103,6 +116,8 @@ fn write_row(out: &mut Vec<u8>, order: &[(usize, &String)], values: &[Value]) {
         match values.get(*column).unwrap_or(&Value::Null) {
             Value::Null => out.extend_from_slice(b"null"),
             Value::Integer(integer) => write_integer(out, *integer),
+            Value::Real(real) if form == Values::Exact => write_exact_real(out, *real),
+            Value::Blob(blob) if form == Values::Exact => write_byte_array(out, blob),
             Value::Real(real) if real.is_infinite() => {
                 let text: &[u8] = if *real > 0.0 { b"\"Infinity\"" } else { b"\"-Infinity\"" };
                 out.extend_from_slice(text);
@@ -147,13 +162,13 @@ mod tests {
                 ..change(ChangeKind::Delete, vec![], vec![])
             },
         ];
-        let written = |row_ids_only| {
+        let written = |form| {
             let mut out = Vec::new();
-            write_entry(&mut out, 42, 1_757_892_884_812, &changes, row_ids_only);
+            write_entry(&mut out, 42, 1_757_892_884_812, &changes, form);
             String::from_utf8(out).unwrap()
         };
         assert_eq!(
-            written(false),
+            written(Values::Plain),
             concat!(
                 r#"{"index":42,"commit_timestamp":1757892884812,"events":["#,
                 r#"{"op":"INSERT","table":"t","new_row_id":7,"after":{"a\u003c":"x\n\u0026","b":1,"id":7}},"#,
@@ -162,8 +177,10 @@ mod tests {
                 r#"{"op":"DELETE","table":"t","error":"why"}]}"#
             )
         );
+        let exact = written(Values::Exact);
+        assert!(exact.contains(r#""b":1.0,"id":7},"after":{"a\u003c":[1,2],"b":{"infinity":-1}"#));
         assert_eq!(
-            written(true),
+            written(Values::Omitted),
             concat!(
                 r#"{"index":42,"commit_timestamp":1757892884812,"events":["#,
                 r#"{"op":"INSERT","table":"t","new_row_id":7},"#,

@@ -135,6 +135,21 @@ pub(crate) fn write_real(out: &mut Vec<u8>, real: f64) {
     }
 }
 
+/// Writes a double so that it differs from an integer, even if it is infinite.
+pub(crate) fn write_exact_real(out: &mut Vec<u8>, real: f64) {
+    // Not `9e999`, which many readers of JSON refuse.
+    if real.is_infinite() {
+        let text = if real < 0.0 { r#"{"infinity":-1}"# } else { r#"{"infinity":1}"# };
+        return out.extend_from_slice(text.as_bytes());
+    }
+
+    let start = out.len();
+    write_real(out, real);
+    if out[start..].iter().all(|byte| matches!(byte, b'-' | b'0'..=b'9')) {
+        out.extend_from_slice(b".0");
+    }
+}
+
 /// Writes a document. Keys are sorted by bytes at every level; numbers keep their precision.
 pub(crate) fn write_value(out: &mut Vec<u8>, value: &serde_json::Value) {
     use serde_json::Value;

@@ -117,7 +117,12 @@ impl Sender {
             return;
         }
         self.begin_entry(batch);
-        changes::write_entry(&mut batch.body, index, clock_ms, &changes, self.config.row_ids_only);
+        let form = if self.config.row_ids_only {
+            changes::Values::Omitted
+        } else {
+            changes::Values::Plain
+        };
+        changes::write_entry(&mut batch.body, index, clock_ms, &changes, form);
         batch.has_changes = true;
     }
 

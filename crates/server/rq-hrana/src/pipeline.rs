@@ -74,6 +74,9 @@ async fn respond(
         }
         StreamRequest::GetAutocommit => {
             open(json, "get_autocommit").raw(r#","is_autocommit":"#).put(&runner.is_autocommit());
+            if runner.stream.session.is_aborted() {
+                json.raw(r#","is_aborted":true"#);
+            }
         }
         StreamRequest::Close => {
             if !runner.is_autocommit() {

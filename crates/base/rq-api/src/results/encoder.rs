@@ -421,22 +421,15 @@ impl Results {
                 self.out.extend_from_slice(b"null");
                 Ok(())
             }
-            // Not `9e999`, which many readers of JSON refuse.
-            (ValueRef::Real(real), _) if real.is_infinite() && self.options.exact => {
-                let text = if real < 0.0 { r#"{"infinity":-1}"# } else { r#"{"infinity":1}"# };
-                self.out.extend_from_slice(text.as_bytes());
+            (ValueRef::Real(real), _) if self.options.exact => {
+                json::write_exact_real(&mut self.out, real);
                 Ok(())
             }
             (ValueRef::Real(real), _) => {
                 if real.is_infinite() && self.infinity.is_none() {
                     self.infinity = Some(Unrepresentable { negative: real < 0.0 });
                 }
-                let start = self.out.len();
                 json::write_real(&mut self.out, real);
-                let is_of_integer = |byte: &u8| matches!(byte, b'-' | b'0'..=b'9');
-                if self.options.exact && self.out[start..].iter().all(is_of_integer) {
-                    self.out.extend_from_slice(b".0");
-                }
                 Ok(())
             }
             (ValueRef::Blob(blob), _) => {

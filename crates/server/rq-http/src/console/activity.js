@@ -1,9 +1,10 @@
-// Open transactions, this node's long-running requests, and the cluster's statistics by statement.
+// The cluster's open transactions, long-running requests, and statistics by statement.
 
 import { call, read } from "./api.js";
 import { ask, showText } from "./dialogs.js";
 import { button, byId, hint, make, problem, records, redraw } from "./dom.js";
-import { duration } from "./format.js";
+import { beginning, duration } from "./format.js";
+import * as monitor from "./monitor.js";
 import { poller } from "./poll.js";
 import { query } from "./query.js";
 import { planTree } from "./results.js";
@@ -14,6 +15,13 @@ import { keywords, tokens } from "./statements.js";
  * @typedef {{sql: string, runs: number, errors: number, rows: number, total_seconds: number, longest_seconds: number}} Counts
  */
 
+/**
+ * The response of a member.
+ * @typedef {{node: string, prefix: string, body: any}} Report
+ */
+
+/** How long a member may take to respond, in milliseconds. */
+const TIMEOUT = 3000;
 /** How many statements are listed. */
 const LISTED = 20;
 /** Maximum number of characters shown of a statement. */
@@ -36,11 +44,15 @@ const refusal = byId("activity-refusal", HTMLElement);
 /** @type {Map<string, HTMLElement>} The plans that are shown, by statement. */
 const plans = new Map();
 
+/** @type {{id: string, reachable: boolean}[]} The other members. */
+let others = [];
+let ownId = "";
+
 const polling = poller(async () => {
   await Promise.all([
-    fill("open-transactions", "db/transactions", transactions),
-    fill("running", "db/running", running),
-    fill("statistics", STATEMENTS, statistics),
+    fill("open-transactions", () => fromMembers("db/transactions", transactions)),
+    fill("running", () => fromMembers("db/running", running)),
+    fill("statistics", async () => [statistics(await read(STATEMENTS))]),
   ]);
 });
 
@@ -49,21 +61,48 @@ export const { start: show, stop: hide } = polling;
 /** Initializes the controls. */
 export function start() {
   order.addEventListener("change", show);
+  monitor.subscribe((seen) => {
+    if (seen instanceof Error) return;
+    ownId = seen.status.store.node_id;
+    others = seen.members.filter(({ id }) => id !== ownId);
+  });
   byId("reset-statistics", HTMLButtonElement).addEventListener("click", () =>
     remove(STATEMENTS, "Reset the statement statistics of all nodes?"),
   );
 }
 
 /**
- * Shows the response from a path in a part of the page.
- * @param {string} id
+ * Renders the responses of all members, and names those that gave none.
  * @param {string} path
- * @param {(body: any) => HTMLElement} render
+ * @param {(reports: Report[]) => HTMLElement} render
  */
-async function fill(id, path, render) {
+async function fromMembers(path, render) {
+  const relayed = others.map(async ({ id, reachable }) => {
+    const prefix = `relay/${encodeURIComponent(id)}/`;
+    const options = { signal: AbortSignal.timeout(TIMEOUT) };
+    return {
+      node: id,
+      prefix,
+      body: reachable ? await read(prefix + path, options).catch(() => undefined) : undefined,
+    };
+  });
+  const reports = [{ node: ownId, prefix: "", body: await read(path) }, ...(await Promise.all(relayed))];
+  const missing = reports
+    .filter(({ body }) => body === undefined)
+    .map(({ node }) => hint(`Node ${node} does not respond.`));
+  if (ownId === "") missing.push(hint("The other nodes are not listed yet."));
+  return [render(reports.filter(({ body }) => body !== undefined)), ...missing];
+}
+
+/**
+ * Redraws a part of the page.
+ * @param {string} id
+ * @param {() => Promise<HTMLElement[]>} render
+ */
+async function fill(id, render) {
   const place = byId(id, HTMLElement);
   try {
-    redraw(place, render(await read(path)));
+    redraw(place, ...(await render()));
   } catch (error) {
     const message = problem(error);
     if (place.textContent !== message.textContent) place.replaceChildren(message);
@@ -82,15 +121,26 @@ async function remove(path, question) {
   show();
 }
 
-/** @param {{transactions: any[]}} body */
-function transactions({ transactions }) {
-  if (transactions.length === 0) return hint("No transaction is open.");
-  const rows = transactions.map(({ id, user, node, state, holds_lock, age, idle, statements, sql }) => {
+/** @param {Report[]} reports */
+function transactions(reports) {
+  // A transaction's own node knows its statements, and the leader knows whether it holds the lock.
+  const merged = new Map();
+  for (const { node, prefix, body } of reports) {
+    for (const listed of body.transactions) {
+      const known = merged.get(listed.id);
+      const preferred = known === undefined || listed.node === node ? { ...listed, prefix } : known;
+      merged.set(listed.id, { ...preferred, holds_lock: listed.holds_lock || known?.holds_lock });
+    }
+  }
+  if (merged.size === 0) return hint("No transaction is open.");
+
+  const oldestFirst = [...merged.values()].sort((one, other) => other.age - one.age);
+  const rows = oldestFirst.map(({ id, prefix, user, node, state, holds_lock, age, idle, statements, sql }) => {
     const who = user || "anonymous";
     const tone = state === "aborted" ? "bad" : holds_lock || state === "waiting" ? "warning" : "";
     const abort = () =>
       remove(
-        `db/transactions/${encodeURIComponent(id)}`,
+        `${prefix}db/transactions/${encodeURIComponent(id)}`,
         `Abort this transaction of ${who}? Its changes are rolled back.`,
       );
     return [
@@ -106,24 +156,43 @@ function transactions({ transactions }) {
   return records("Open transactions", ["Last statement", "User", "State", "Age", "Idle", "Statements", ""], rows);
 }
 
-/** @param {{reads: any[], writes: any[]}} body */
-function running({ reads, writes }) {
+/** @param {Report[]} reports */
+function running(reports) {
+  const all = (/** @type {string} */ key) =>
+    reports.flatMap(({ node, prefix, body }) => [body[key] ?? []].flat().map((it) => ({ ...it, node, prefix })));
+  const cancel = (/** @type {string} */ path, /** @type {string} */ question) =>
+    button("Cancel", () => remove(path, question));
+  // Every node applies the same writes. The one that is furthest ahead can cancel its write.
+  const writes = all("writes").sort((one, other) => other.index - one.index || Number(!one.sql) - Number(!other.sql));
+  const reads = all("reads").sort((one, other) => other.seconds - one.seconds);
+
   const rows = [
-    ...reads.map(({ id, sql, seconds, level }) => [
+    ...writes
+      .slice(0, 1)
+      .map(({ index, seconds, sql, prefix }) => [
+        make("div", {}, statement(sql ?? ""), hint(`The write in log entry ${index}`)),
+        duration(seconds),
+        "all",
+        "–",
+        cancel(`${prefix}db/running/writes/${index}`, "Cancel this write on all nodes?"),
+      ]),
+    ...all("dry_run").map(({ transaction, seconds, sql, node, prefix }) => [
+      make("div", {}, statement(sql ?? ""), hint("In a transaction")),
+      duration(seconds),
+      node,
+      "–",
+      cancel(`${prefix}db/transactions/${transaction}`, "Abort this transaction? Its changes are rolled back."),
+    ]),
+    ...reads.map(({ id, sql, seconds, level, node, prefix }) => [
       statement(sql),
       duration(seconds),
+      node,
       level,
-      button("Cancel", () => remove(`db/running/${id}`, "Cancel this read? Its client gets an error.")),
-    ]),
-    ...writes.map(({ index, seconds, sql }) => [
-      make("div", {}, statement(sql ?? ""), hint(`The write in log entry ${index}`)),
-      duration(seconds),
-      "–",
-      button("Cancel", () => remove(`db/running/writes/${index}`, "Cancel this write on all nodes?")),
+      cancel(`${prefix}db/running/${id}`, "Cancel this read? Its client gets an error."),
     ]),
   ];
   if (rows.length === 0) return hint("No long-running request.");
-  return records("Running requests", ["Statement", "Running for", "Level", ""], rows);
+  return records("Running requests", ["Statement", "Running for", "Node", "Level", ""], rows);
 }
 
 /** @param {{statements: Counts[]}} body */
@@ -150,7 +219,7 @@ function statistics(body) {
 /** @param {string} sql */
 function statement(sql) {
   const whole = button("…", () => showText(sql), { ariaLabel: "The whole statement" });
-  return make("code", {}, sql.slice(0, SHORT), sql.length > SHORT ? whole : "");
+  return make("code", {}, beginning(sql, SHORT), sql.length > SHORT ? whole : "");
 }
 
 /**

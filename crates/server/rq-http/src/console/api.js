@@ -33,6 +33,11 @@ export class Failure extends Error {
     super(message);
     this.status = status;
   }
+
+  /** Whether the request may have reached the node, but its response did not arrive. */
+  get isLost() {
+    return [0, 502, 504].includes(this.status);
+  }
 }
 
 /**
@@ -66,7 +71,8 @@ export async function call(path, options = {}) {
  */
 export function explain(path, status, body) {
   if (status === 401) {
-    const needed = PERMISSIONS.find(([start]) => path.startsWith(start))?.[1];
+    const endpoint = path.replace(/^relay\/[^/]+\//, "");
+    const needed = PERMISSIONS.find(([start]) => endpoint.startsWith(start))?.[1];
     return `Permission denied. This needs the permission ${needed ?? "of an operator"}.`;
   }
   let text = body.trim();

@@ -6,12 +6,14 @@ import { exportBar } from "./export.js";
 import { filterBar, parseFilters, tableLink, whereClause } from "./filters.js";
 import { plural } from "./format.js";
 import { grid, PAGE } from "./grid.js";
+import { recall, remember } from "./memory.js";
 import { query, rows } from "./query.js";
 import * as schema from "./schema.js";
 import { identifier, literal, quoted } from "./statements.js";
 import { structure } from "./structure.js";
 import { asText } from "./values.js";
 
+/** @import { Order } from "./grid.js" */
 /** @import { Column, Reference, Table } from "./schema.js" */
 /** @import { Value } from "./values.js" */
 
@@ -19,6 +21,8 @@ import { asText } from "./values.js";
 const COUNTING_TIME = "3s";
 /** Values are truncated to this many characters or bytes in a page of rows. */
 const LONG = 2000;
+/** Matches the end of a value that was truncated. */
+const TRUNCATED = /… \(\d+ bytes in total\)$/;
 
 /**
  * Counts rows. A count that fails or takes too long is undefined.
@@ -44,7 +48,13 @@ export async function browse(table, parameters) {
   const keys = rowKeys(table, columns);
   const selected = [...names.map(shortened), ...keys.flat().map((key) => `${quoted(table.name)}.${quoted(key)}`)];
   const total = make("span", { className: "hint" });
-  let order = "";
+  const orderKey = `order of ${table.name}`;
+  /** @type {Order | undefined} */
+  let order = JSON.parse(recall(orderKey, "sessionStorage") ?? "null") ?? undefined;
+  if (!names.includes(order?.column ?? "")) order = undefined;
+  const ordered = () => from + orderClause(table.name, order);
+  /** @type {WeakMap<Value[], number>} The position of each row that is shown. */
+  const positions = new WeakMap();
 
   async function recount() {
     const [shown, all] = await count(filters.length === 0 ? [from] : [from, quoted(table.name)]);
@@ -56,14 +66,37 @@ export async function browse(table, parameters) {
     await editCell(table.name, columns, rowCondition(keys, row.slice(names.length)), column);
     recount();
   };
+  const page = async (/** @type {number} */ offset) => {
+    const { values } = await rows(`SELECT ${selected.join(", ")} FROM ${ordered()} LIMIT ${PAGE + 1} OFFSET ${offset}`);
+    for (const [at, row] of values.entries()) positions.set(row, offset + at);
+    return values;
+  };
+  const whole = async (/** @type {Value[]} */ row, /** @type {number} */ column) => {
+    if (!TRUNCATED.test(asText(row[column]))) return row[column];
+    // A view has no key, so its row is found by position, and recognized by the values that are shown.
+    const source =
+      keys.length === 0
+        ? `${ordered()} LIMIT 1 OFFSET ${positions.get(row)}`
+        : `${quoted(table.name)} WHERE ${rowCondition(keys, row.slice(names.length))}`;
+    const { values } = await rows(
+      `SELECT ${quoted(table.name)}.${quoted(names[column])}, ${selected.join(", ")} FROM ${source}`,
+    );
+    const [value, ...shown] = values[0] ?? [];
+    if (value === undefined || (keys.length === 0 && JSON.stringify(shown) !== JSON.stringify(row))) {
+      throw new Error("The row has changed. Reload the page to see it.");
+    }
+    return value;
+  };
   const content = grid(`Rows of ${table.name}`, {
     columns: names,
     types: columns.map(({ type }) => type),
-    rows: async (offset) =>
-      (await rows(`SELECT ${selected.join(", ")} FROM ${from}${order} LIMIT ${PAGE + 1} OFFSET ${offset}`)).values,
-    sort: (column, isDescending) => {
-      // The bare name would mean the shortened value, which has no collation.
-      order = ` ORDER BY ${quoted(table.name)}.${quoted(column)}${isDescending ? " DESC" : ""}`;
+    readOnly: columns.map(({ isGenerated }) => isGenerated),
+    rows: page,
+    whole,
+    order,
+    sort: (chosen) => {
+      order = chosen;
+      remember(orderKey, JSON.stringify(chosen ?? null), "sessionStorage");
     },
     links: (row, column) => links(table.name, references, names, row, names[column]),
     edit: keys.length === 0 ? undefined : edit,
@@ -74,8 +107,19 @@ export async function browse(table, parameters) {
     structure(table.name, columns, references),
     filterBar(table.name, names, filters),
     content,
-    exportBar(table.name, () => rows(`SELECT ${names.map(quoted).join(", ")} FROM ${from}${order}`)),
+    exportBar(table.name, () => rows(`SELECT ${names.map(quoted).join(", ")} FROM ${ordered()}`)),
   ];
+}
+
+/**
+ * The ORDER BY clause for an order, or nothing.
+ * @param {string} table
+ * @param {Order} [order]
+ */
+function orderClause(table, order) {
+  if (order === undefined) return "";
+  // The bare name would mean the shortened value, which has no collation.
+  return ` ORDER BY ${quoted(table)}.${quoted(order.column)}${order.direction === "descending" ? " DESC" : ""}`;
 }
 
 /**

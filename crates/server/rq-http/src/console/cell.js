@@ -23,15 +23,17 @@ const GONE = "The row no longer exists, or its key has changed.";
  * @param {string} table
  * @param {Column[]} columns
  * @param {string} condition selects the row
- * @param {number} [chosen] the index of the column; by default the first outside of the primary key
+ * @param {number} [chosen] the index of the column, which must not be generated
  */
-export function editCell(table, columns, condition, chosen = columns.findIndex(({ key }) => key === 0)) {
+export function editCell(table, columns, condition, chosen = firstEditable(columns)) {
   /** @type {Value | undefined} The stored value, once it has been read. */
   let stored;
+  let isTouched = false;
 
   async function load() {
     const at = column.selectedIndex;
     stored = undefined;
+    isTouched = false;
     input.value = "";
     update();
     try {
@@ -58,7 +60,9 @@ export function editCell(table, columns, condition, chosen = columns.findIndex((
     trouble.replaceChildren();
     if (stored === undefined) return;
     try {
-      const assignment = `${identifier(columns[column.selectedIndex].name)} = ${newValue(stored)}`;
+      // The page cannot represent every value exactly, such as text that is not UTF-8.
+      const name = identifier(columns[column.selectedIndex].name);
+      const assignment = `${name} = ${isTouched ? newValue(stored) : name}`;
       preview.textContent = `UPDATE ${identifier(table)} SET ${assignment} WHERE ${condition}`;
       submit.disabled = false;
     } catch (error) {
@@ -67,14 +71,25 @@ export function editCell(table, columns, condition, chosen = columns.findIndex((
   }
 
   column.replaceChildren(...columns.map(({ name, isGenerated }) => make("option", { disabled: isGenerated }, name)));
-  column.selectedIndex = columns[chosen]?.isGenerated === false ? chosen : columns.findIndex((it) => !it.isGenerated);
+  column.selectedIndex = chosen;
   column.onchange = load;
-  type.onchange = update;
-  input.oninput = update;
+  type.onchange = input.oninput = () => {
+    isTouched = true;
+    update();
+  };
   submit.onclick = run;
   dialog.showModal();
   load();
   return new Promise((resolve) => dialog.addEventListener("close", resolve, { once: true }));
+}
+
+/**
+ * The index of the first column that can be changed, preferably outside of the primary key.
+ * @param {Column[]} columns
+ */
+function firstEditable(columns) {
+  const editable = columns.filter(({ isGenerated }) => !isGenerated);
+  return columns.indexOf(editable.find(({ key }) => key === 0) ?? editable[0]);
 }
 
 /** Runs exactly the statement that is shown. */
@@ -107,10 +122,7 @@ function typeOf(value, { type }) {
 function newValue(stored) {
   const trimmed = input.value.trim();
   if (type.value === "null" || (stored === null && input.value === "" && type.value !== "text")) return "NULL";
-  if (type.value === "text") {
-    // A text area turns every line break into a line feed.
-    return literal(String(stored).includes("\r\n") ? input.value.replaceAll("\n", "\r\n") : input.value);
-  }
+  if (type.value === "text") return literal(withLineBreaksOf(String(stored), input.value));
   if (type.value === "blob") {
     if (!/^[0-9a-f]*$/i.test(trimmed) || trimmed.length % 2 === 1)
       throw new Error("Enter pairs of hexadecimal digits, such as 00ff.");
@@ -119,4 +131,23 @@ function newValue(stored) {
   if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(trimmed))
     throw new Error("Enter a number such as 42 or 1.5, or choose another type.");
   return trimmed;
+}
+
+/**
+ * Restores the line breaks that a text area has turned into line feeds. The text before and after the edit keeps its
+ * own. The edited part gets CRLF if the stored text has one.
+ * @param {string} stored
+ * @param {string} edited
+ */
+function withLineBreaksOf(stored, edited) {
+  const parts = stored.match(/\r\n|./gs) ?? [];
+  const shown = parts.map((part) => (part.startsWith("\r") ? "\n" : part));
+  const shortest = Math.min(shown.length, edited.length);
+  let before = 0;
+  while (before < shortest && shown[before] === edited[before]) before += 1;
+  let after = 0;
+  while (before + after < shortest && shown.at(-after - 1) === edited.at(-after - 1)) after += 1;
+
+  const middle = edited.slice(before, edited.length - after).replaceAll("\n", stored.includes("\r\n") ? "\r\n" : "\n");
+  return parts.slice(0, before).join("") + middle + parts.slice(parts.length - after).join("");
 }

@@ -2,6 +2,7 @@
 
 import { call, Failure } from "./api.js";
 import { byId, make } from "./dom.js";
+import { shortened } from "./format.js";
 import { lines } from "./lines.js";
 import { asText, parse } from "./values.js";
 
@@ -53,7 +54,7 @@ async function follow() {
   let cluster;
   while (!signal.aborted) {
     try {
-      const query = new URLSearchParams();
+      const query = new URLSearchParams({ exact: "" });
       if (last !== "") query.set("since", last);
       if (tables.value.trim() !== "") query.set("tables", tables.value.replace(/\s*,\s*/g, ",").trim());
       /** @type {Record<string, string>} */
@@ -107,10 +108,8 @@ function showLine({ index, gap, error, commit_timestamp, events = [] }) {
 function change({ op, table, new_row_id, old_row_id, before = {}, after = {}, error }) {
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
   const row = asText(new_row_id ?? old_row_id ?? null);
-  const text = (/** @type {Value | undefined} */ value) => {
-    const whole = value === null ? "NULL" : asText(value ?? "");
-    return whole.length > 200 ? `${whole.slice(0, 200)}…` : whole;
-  };
+  const text = (/** @type {Value | undefined} */ value) =>
+    value === null ? "NULL" : shortened(asText(value ?? ""), 200);
   const parts = names.flatMap((name) => {
     const [old, now] = [before[name], after[name]].map(text);
     if (op === "UPDATE" && JSON.stringify(before[name]) === JSON.stringify(after[name])) {

@@ -5,6 +5,7 @@ import { danger } from "./danger.js";
 import { ask } from "./dialogs.js";
 import { button, byId, hint, make, problem } from "./dom.js";
 import { review, sendAfter, withAtomicDrops } from "./foreign-keys.js";
+import { beginning, characterStart } from "./format.js";
 import { recall, remember, rememberChoice } from "./memory.js";
 import * as names from "./names.js";
 import { locate } from "./position.js";
@@ -43,8 +44,13 @@ export function start() {
   rememberChoice(level);
   history = JSON.parse(recall("history") ?? "[]");
   showHistory();
-  text.value = history[0] ?? "";
+  text.value = recall("statements", "sessionStorage") ?? history[0] ?? "";
+  parameters.value = recall("parameters", "sessionStorage") ?? "";
   colour();
+  window.addEventListener("pagehide", () => {
+    remember("statements", text.value, "sessionStorage");
+    remember("parameters", parameters.value, "sessionStorage");
+  });
   text.addEventListener("input", colour);
   names.start();
   transactionBar.start(endTransaction);
@@ -103,10 +109,10 @@ async function run(isPlan) {
     if (/\b(create|drop|alter|commit|end|release)\b/i.test(source)) names.load();
     const failed = report.findIndex(({ result }) => result.error !== undefined);
     if (failed === -1) return;
-    // A script that ran as one request does not say which statement failed.
     const { statement, result } = report[failed];
     const earlier = report.slice(0, failed).filter((it) => it.statement === statement).length;
     const starts = startsOf(statements, source).filter((_, at) => statements[at] === statement);
+    // The console adds statements of its own to some scripts.
     const place = starts.length === 0 ? undefined : await locate(statement, result.error ?? "");
     if (place === undefined) return;
     const start = offset + starts[earlier];
@@ -221,17 +227,17 @@ function startsOf(statements, source) {
 function pointer(script, start, end) {
   const lines = script.slice(0, start).split("\n");
   const before = lines[lines.length - 1];
-  const [after] = script.slice(end, end + CONTEXT).split("\n");
+  const [after] = beginning(script.slice(end), CONTEXT).split("\n");
   const select = () => {
     text.focus();
     text.setSelectionRange(start, end);
   };
-  const token = make("mark", {}, script.slice(start, Math.min(end, start + CONTEXT)));
+  const token = make("mark", {}, beginning(script.slice(start, end), CONTEXT));
   return make(
     "div",
     { className: "bar position" },
     button(`Line ${lines.length}, column ${[...before].length + 1}`, select, { title: "Select it in the editor" }),
-    make("code", {}, before.slice(-CONTEXT).trimStart(), token, after),
+    make("code", {}, before.slice(characterStart(before, before.length - CONTEXT)).trimStart(), token, after),
   );
 }
 
@@ -261,21 +267,27 @@ async function send(statements, isTransaction, { level, signal }) {
   };
   const query = `?exact&timings&level=${level}${isTransaction ? "&transaction" : ""}`;
   let body;
+  let isReadOnly = false;
   try {
     const response = await call(`db/request${query}`, options).catch((error) => {
       // A read-only user needs the read-only endpoint.
-      if (error instanceof Failure && error.status === 401) return call(`db/query${query}`, options);
+      isReadOnly = error instanceof Failure && error.status === 401;
+      if (isReadOnly) return call(`db/query${query}`, options);
       throw error;
     });
     body = await response.text();
   } catch (error) {
-    if (error instanceof Failure && error.status !== 0) throw error;
-    const cause = signal?.aborted ? "Stopped waiting. A read is cancelled, but" : "The node is unreachable, and";
+    if (error instanceof Failure && !error.isLost) throw error;
+    let cause = signal?.aborted ? "Stopped waiting. A read is cancelled, but" : "The node is unreachable, and";
+    if (error instanceof Failure && error.status !== 0) cause = `${error.message.replace(/\.?$/, ".")} However,`;
     throw new Error(`${cause} a write may still be done: check before you run it again, at level strong.`);
   }
   const { results, error } = parse(body);
   if (error !== undefined) throw new Error(error);
-  return results;
+  const isDenied = (/** @type {Result} */ { error }) => isReadOnly && error?.includes("attempt to change database");
+  return results.map((/** @type {Result} */ result) =>
+    isDenied(result) ? { error: "Permission denied. Writing needs the permission execute." } : result,
+  );
 }
 
 /**

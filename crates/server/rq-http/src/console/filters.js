@@ -51,17 +51,33 @@ export function whereClause(table, filters) {
 function condition(table, { column, operator, value }) {
   const name = `${quoted(table)}.${quoted(column)}`;
   if (UNARY.includes(operator)) return `${name} ${operator}`;
-  if (operator === "contains") return `instr(lower(${name}), lower(${literal(value)}))`;
+  if (operator === "contains") return `CAST(${name} AS TEXT) GLOB ${literal(containing(value))}`;
   // A column without a type converts nothing, so a value that looks like a number or a BLOB is also tried as one.
   const isTyped = /^(-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?|x'([0-9a-f]{2})*')$/i.test(value);
+  // The unary plus keeps a numeric column, such as a DATE, from converting the value before it is compared with text.
   const compared = (/** @type {string} */ sign) =>
     isTyped
-      ? `iif(typeof(${name}) = 'text', ${name} ${sign} ${literal(value)}, ${name} ${sign} ${value})`
+      ? `iif(typeof(${name}) = 'text', +${name} ${sign} ${literal(value)}, ${name} ${sign} ${value})`
       : `${name} ${sign} ${literal(value)}`;
   // The IN lets SQLite use an index.
   if (operator === "=")
     return isTyped ? `${name} IN (${literal(value)}, ${value}) AND ${compared("=")}` : compared("=");
   return compared({ "≠": "IS NOT", "≤": "<=", "≥": ">=" }[operator] ?? operator);
+}
+
+/**
+ * The GLOB pattern for text that contains a value in any case. SQLite's LIKE and lower() know only ASCII letters.
+ * @param {string} value
+ */
+function containing(value) {
+  const parts = [...value].map((character) => {
+    // A capital sigma has a second lower case at the end of a word.
+    const upper = character.toUpperCase();
+    const cases = [character, upper, character.toLowerCase(), upper.toLowerCase(), upper === "Σ" ? "ς" : upper];
+    const single = new Set(cases.filter((it) => [...it].length === 1));
+    return single.size > 1 || "*?[".includes(character) ? `[${[...single].join("")}]` : character;
+  });
+  return `*${parts.join("")}*`;
 }
 
 /**

@@ -29,6 +29,9 @@ const SWITCH = 'set "Foreign keys" below the SQL editor to';
  */
 export async function review(statements, signal) {
   if (statements.every((statement) => /^(select|values|explain)\b/.test(keywords(statement)))) return {};
+  if (statements.every((statement) => /^pragma (\w+ \. )?foreign_keys [=(]/.test(keywords(statement)))) {
+    throw new Error(`Not run: the PRAGMA would last only for this run. Instead, ${SWITCH} on or off.`);
+  }
   const headers = { "Content-Type": "application/json", "X-Rq-Foreign-Keys": choice.value };
   const response = await call("console/foreign-keys", {
     method: "POST",

@@ -10,6 +10,35 @@ export function plural(count, one, many = `${one}s`) {
   return `${count.toLocaleString()} ${count === 1 ? one : many}`;
 }
 
+const graphemes = new Intl.Segmenter();
+
+/**
+ * The beginning of a text. It never ends within what a reader sees as one character, such as an emoji.
+ * @param {string} text
+ * @param {number} length at most, in UTF-16 code units
+ */
+export function beginning(text, length) {
+  return text.slice(0, characterStart(text, length));
+}
+
+/**
+ * The offset at which the character at an offset begins.
+ * @param {string} text
+ * @param {number} offset
+ */
+export function characterStart(text, offset) {
+  return graphemes.segment(text).containing(Math.max(0, offset))?.index ?? text.length;
+}
+
+/**
+ * A text, or its beginning and an ellipsis.
+ * @param {string} text
+ * @param {number} length
+ */
+export function shortened(text, length) {
+  return text.length > length ? `${beginning(text, length)}…` : text;
+}
+
 /**
  * Formats a size with its unit.
  * @param {number} count

@@ -2,6 +2,7 @@
 
 import { showText } from "./dialogs.js";
 import { button, make, problem } from "./dom.js";
+import { beginning } from "./format.js";
 import { asText, isNumber } from "./values.js";
 
 /** @import { Value } from "./values.js" */
@@ -17,10 +18,15 @@ const SHORT = 40;
  * @property {string[]} columns
  * @property {string[]} [types]
  * @property {(offset: number) => Value[][] | Promise<Value[][]>} rows a page from this offset, plus one row if more follow
- * @property {(column: string, isDescending: boolean) => void} [sort] changes the order of `rows`
+ * @property {Order} [order] the order of `rows` at first
+ * @property {(order?: Order) => void} [sort] changes the order of `rows`
+ * @property {(row: Value[], column: number) => Promise<Value>} [whole] reads a value that `rows` may have truncated
  * @property {(row: Value[], column: number) => HTMLElement[]} [links] what to show after a value
  * @property {(row: Value[], column?: number) => Promise<void>} [edit] lets the user change a row
+ * @property {boolean[]} [readOnly] for each column, whether it cannot be edited
  */
+
+/** @typedef {{column: string, direction: "ascending" | "descending"}} Order */
 
 /**
  * Makes a table that shows the rows of a source.
@@ -82,14 +88,14 @@ export function grid(label, source) {
  * @param {RowSource} source
  * @param {() => void} sorted called after the order has changed
  */
-function header({ columns, types = [], sort, edit }, sorted) {
+function header({ columns, types = [], order, sort, edit }, sorted) {
   const heads = columns.map((column, at) => {
-    const head = make("th", { scope: "col" });
+    const head = make("th", { scope: "col", ariaSort: order?.column === column ? order.direction : null });
     const toggle = () => {
-      const isDescending = head.ariaSort === "ascending";
+      const direction = head.ariaSort === null ? "ascending" : head.ariaSort === "ascending" ? "descending" : null;
       for (const other of heads) other.ariaSort = null;
-      head.ariaSort = isDescending ? "descending" : "ascending";
-      sort?.(column, isDescending);
+      head.ariaSort = direction;
+      sort?.(direction === null ? undefined : { column, direction });
       sorted();
     };
     head.append(sort === undefined ? column : button(column, toggle, { title: "Sort" }));
@@ -105,11 +111,11 @@ function header({ columns, types = [], sort, edit }, sorted) {
  * @param {Value[]} row
  * @param {() => void} edited
  */
-function line({ columns, links, edit }, row, edited) {
+function line({ columns, links, whole, edit, readOnly = [] }, row, edited) {
   const cells = columns.map((_, at) => {
-    const shown = cell(row[at]);
+    const shown = cell(row[at], async () => (whole === undefined ? row[at] : whole(row, at)));
     shown.append(...(links?.(row, at) ?? []));
-    if (edit !== undefined) shown.ondblclick = () => edit(row, at).then(edited);
+    if (edit !== undefined && !readOnly[at]) shown.ondblclick = () => edit(row, at).then(edited);
     return shown;
   });
   if (edit === undefined) return make("tr", {}, ...cells);
@@ -120,18 +126,16 @@ function line({ columns, links, edit }, row, edited) {
 /**
  * Renders a value as a table cell.
  * @param {Value} value
+ * @param {() => Promise<Value>} whole
  */
-function cell(value) {
+function cell(value, whole) {
   if (value === null) return make("td", { className: "null" }, "NULL");
   const text = asText(value);
-  const start = text.slice(0, SHORT).split("\n", 1)[0];
+  const start = beginning(text, SHORT).split("\n", 1)[0];
   const shown = make("td", { className: isNumber(value) ? "number" : "" }, start);
   if (start !== text) {
-    const label = `The whole value, ${text.length} characters`;
-    shown.append(
-      " ",
-      button("…", () => showText(text), { title: label, ariaLabel: label }),
-    );
+    const open = async () => showText(await whole().then(asText, (/** @type {Error} */ error) => error.message));
+    shown.append(" ", button("…", open, { title: "The whole value", ariaLabel: "The whole value" }));
   }
   return shown;
 }

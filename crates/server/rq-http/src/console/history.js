@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { byId, hint, make, problem, records } from "./dom.js";
+import { characterStart, shortened } from "./format.js";
 import { asText, parse } from "./values.js";
 
 /** @import { Value } from "./values.js" */
@@ -102,7 +103,7 @@ function item(write) {
     {},
     make("strong", {}, write.id),
     ` ${origin.join(" · ")} `,
-    make("code", {}, shortened(text)),
+    make("code", {}, shortened(text, CHARACTERS)),
   );
   const element = make("details", {}, summary);
   if (write.schema) element.append(make("ul", {}, ...write.schema.map((change) => make("li", {}, change))));
@@ -113,7 +114,7 @@ function item(write) {
 /** @param {Write} write */
 async function details(write) {
   const ids = write.migration?.join(" ") ?? write.id;
-  let undo = make("p", {}, "To undo this write, run ", make("code", {}, `rqctl undo ${ids}`));
+  let undo = make("p", {}, "To undo this write, run ", make("code", {}, `rqctl undo ${ids} --host ${hostArgument()}`));
   if (write.cannot_undo !== null) undo = make("p", {}, `Cannot be undone: ${write.cannot_undo}.`);
   if (write.undone_by !== null) undo = make("p", {}, `Undone by write ${write.undone_by}.`);
   try {
@@ -132,13 +133,20 @@ async function details(write) {
   }
 }
 
+/** The address of this page's node as a word of a shell, since the user's profile may name another cluster. */
+function hostArgument() {
+  const url = location.origin + new URL("..", location.href).pathname.slice(0, -1);
+  return /^[\w:/.%-]+$/.test(url) ? url : `'${url.replaceAll("'", "%27")}'`;
+}
+
 /**
  * @param {Values | null} row
  * @param {Values | null} other The other version of the row.
  */
 function values(row, other) {
   const cells = Object.entries(row ?? {}).map(
-    ([name, value]) => `${name} = ${shortened(fromDifference(literal(value), literal(other?.[name] ?? null)))}`,
+    ([name, value]) =>
+      `${name} = ${shortened(fromDifference(literal(value), literal(other?.[name] ?? null)), CHARACTERS)}`,
   );
   return cells.join(", ");
 }
@@ -151,7 +159,7 @@ function values(row, other) {
 function fromDifference(text, other) {
   let common = 0;
   while (common < text.length && text[common] === other[common]) common++;
-  return common > CHARACTERS / 2 ? `…${text.slice(common - CHARACTERS / 4)}` : text;
+  return common > CHARACTERS / 2 ? `…${text.slice(characterStart(text, common - CHARACTERS / 4))}` : text;
 }
 
 /** @param {Value | {sql: string}} value */
@@ -159,9 +167,4 @@ function literal(value) {
   if (value === null) return "NULL";
   if (typeof value === "string") return `'${value}'`;
   return typeof value === "object" && "sql" in value ? value.sql : asText(value);
-}
-
-/** @param {string} text */
-function shortened(text) {
-  return text.length > CHARACTERS ? `${text.slice(0, CHARACTERS)}…` : text;
 }

@@ -1,15 +1,18 @@
-// Settings kept in local storage between visits. The console also works without local storage.
+// Settings that the browser keeps between visits. The console also works without the browser's storage.
 
 /** One origin may serve the consoles of several clusters under different paths. */
 const KEY_PREFIX = `rq ${location.pathname} `;
 
+/** @typedef {"localStorage" | "sessionStorage"} Scope The second lasts only as long as its tab. */
+
 /**
  * @param {string} name
+ * @param {Scope} [scope]
  * @returns {string | null}
  */
-export function recall(name) {
+export function recall(name, scope = "localStorage") {
   try {
-    return localStorage.getItem(KEY_PREFIX + name);
+    return window[scope].getItem(KEY_PREFIX + name);
   } catch {
     return null;
   }
@@ -18,10 +21,11 @@ export function recall(name) {
 /**
  * @param {string} name
  * @param {string} text
+ * @param {Scope} [scope]
  */
-export function remember(name, text) {
+export function remember(name, text, scope = "localStorage") {
   try {
-    localStorage.setItem(KEY_PREFIX + name, text);
+    window[scope].setItem(KEY_PREFIX + name, text);
   } catch {
     // Storage is disabled or full: the choice holds until the page is closed.
   }

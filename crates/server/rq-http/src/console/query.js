@@ -1,6 +1,6 @@
 // Runs the statements that the console itself needs, outside of the editor's transaction.
 
-import { call } from "./api.js";
+import { call, Failure } from "./api.js";
 import { byId } from "./dom.js";
 import { review, sendAfter } from "./foreign-keys.js";
 import { parse } from "./values.js";
@@ -16,7 +16,9 @@ const level = byId("level", HTMLSelectElement);
  */
 async function post(path, statements) {
   const options = { method: "POST", body: JSON.stringify(statements), headers: { "Content-Type": "application/json" } };
-  const { results, error } = parse(await (await call(path, options)).text());
+  const response = await call(path, options);
+  const body = await response.text().catch(() => Promise.reject(new Failure("The response was cut off.")));
+  const { results, error } = parse(body);
   if (error !== undefined) throw new Error(error);
   return results;
 }
@@ -48,7 +50,12 @@ export async function rows(statement) {
  */
 export async function write(statement) {
   const { pragma } = await review([statement]);
-  const [{ rows_affected = 0, error }] = await sendAfter(pragma, [statement], (all) => post("db/execute", all));
+  const send = (/** @type {string[]} */ all) =>
+    post("db/execute", all).catch((error) => {
+      if (!(error instanceof Failure && error.isLost)) throw error;
+      throw new Error(`${error.message} The edit may have been made: check before you repeat it, at level strong.`);
+    });
+  const [{ rows_affected = 0, error }] = await sendAfter(pragma, [statement], send);
   if (error !== undefined) throw new Error(error);
   return Number(rows_affected);
 }

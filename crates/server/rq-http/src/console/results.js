@@ -2,9 +2,9 @@
 
 import { hint, make, problem } from "./dom.js";
 import { exportBar } from "./export.js";
-import { duration, plural } from "./format.js";
+import { beginning, duration, plural } from "./format.js";
 import { grid, PAGE } from "./grid.js";
-import { tokens } from "./statements.js";
+import { keywords, tokens } from "./statements.js";
 import { asText } from "./values.js";
 
 /** @import { Result } from "./values.js" */
@@ -22,7 +22,9 @@ export function outcome(statement, { columns, types, values = [], error, rows_af
     if (values.length === 0) return shown;
   }
   if (columns === undefined) {
-    const changed = rows_affected === undefined ? "Done" : plural(Number(rows_affected), "row changed", "rows changed");
+    // The node omits a count of zero.
+    const isCounted = rows_affected !== undefined || /^(insert|replace|update|delete|with)\b/.test(keywords(statement));
+    const changed = isCounted ? plural(Number(rows_affected ?? 0), "row changed", "rows changed") : "Done";
     const last = last_insert_id === undefined ? "" : `, last rowid ${asText(last_insert_id)}`;
     shown.append(make("p", {}, `${changed}${last}`, make("span", { className: "hint" }, ` ${took}`)));
     return shown;
@@ -65,9 +67,6 @@ export function planTree({ values = [], error }) {
  */
 export function title(statement) {
   const parts = tokens(statement.slice(0, 2000)).filter(({ kind }) => kind !== "comment");
-  return parts
-    .map(({ text, kind }) => (kind === "space" ? " " : text))
-    .join("")
-    .trim()
-    .slice(0, 200);
+  const line = parts.map(({ text, kind }) => (kind === "space" ? " " : text)).join("");
+  return beginning(line.trim(), 200);
 }

@@ -1,8 +1,8 @@
 // Runs a SQL script as `sqlite3 -bail` does: in order, up to the first error, and never committing part of a transaction.
 //
-// A script that ends every transaction that it begins needs no session. Each of its statements is a request, and each
-// BEGIN … COMMIT block is one transactional request, which concurrent writes cannot abort. Any other script runs in the
-// session, statement by statement.
+// A script that ends every transaction that it begins usually needs no session. Each of its statements is a request, and
+// each BEGIN … COMMIT block is one transactional request, which concurrent writes cannot abort. Every request repeats
+// the script's settings so far. Any other script runs in the session, statement by statement.
 
 import { plural } from "./format.js";
 import * as session from "./session.js";
@@ -15,7 +15,7 @@ import { keywords, unquoted } from "./statements.js";
  * @typedef {object} Batch
  * @property {number} first the index in the script of its first statement
  * @property {string[]} statements
- * @property {"single" | "commit" | "rollback" | "script"} kind a statement, a transaction with this end, or a whole script
+ * @property {"single" | "setting" | "commit" | "rollback"} kind a statement, a PRAGMA, or a transaction with this end
  */
 
 /**
@@ -28,10 +28,14 @@ import { keywords, unquoted } from "./statements.js";
 
 /** @typedef {(statements: string[], isTransaction: boolean) => Promise<Result[]>} Send */
 
-/** Statements and functions whose effect or result depends on the earlier statements of the same request. */
-const SHARED_STATE =
-  /^create temp(orary)? |^create [^(]*\btemp \. |^pragma (\w+ \. )?\w+ =|^pragma (foreign_keys|defer_foreign_keys|recursive_triggers|case_sensitive_like|legacy_alter_table|ignore_check_constraints|writable_schema|query_only|reverse_unordered_selects) \(|\b(last_insert_rowid|changes|total_changes) \(/;
+/** A PRAGMA that lasts for its request. */
+const SETTING =
+  /^pragma (\w+ \. )?(foreign_keys|defer_foreign_keys|recursive_triggers|case_sensitive_like|legacy_alter_table|ignore_check_constraints|writable_schema|reverse_unordered_selects|automatic_index|analysis_limit|(full|short)_column_names) [=(]/;
+const TEMPORARY = /^create temp(orary)? |^create [^(]*\btemp \. /;
+/** A function whose result depends on the earlier statements of the same request. */
+const COUNTER = /\b(last_insert_rowid|changes|total_changes) \(/;
 
+const TRANSACTION_START = /^begin( deferred| immediate| exclusive| concurrent)?( transaction( \S+)?)?$/;
 const TRANSACTION_END = /^(commit|end|rollback)( transaction( \S+)?)?$/;
 
 /**
@@ -43,20 +47,68 @@ const TRANSACTION_END = /^(commit|end|rollback)( transaction( \S+)?)?$/;
  * @returns {Promise<Report>}
  */
 export async function runScript(statements, isAtomic, send, options) {
-  const batches = session.transaction.state === "none" ? plan(statements, isAtomic) : undefined;
-  if (batches === undefined) return runInSession(statements, options);
+  if (session.transaction.state !== "none") return runInSession(statements, options);
+  if (isAtomic && !statements.every((statement) => SETTING.test(keywords(statement)))) {
+    return runBatches([{ first: 0, statements, kind: "commit" }], statements.length, true, send);
+  }
+
+  const { batches, isClosed, needs } = plan(statements);
+  if (!isClosed) return runInSession(statements, options);
+  if (needs === "transaction") return runAsOneTransaction(statements, send);
+  if (needs === "session") return runInSession(statements, options, true);
+  return runBatches(batches, statements.length, false, send);
+}
+
+/**
+ * Runs a script whose temporary objects must outlast its transactions, which therefore become savepoints.
+ * @param {string[]} statements
+ * @param {Send} send
+ * @returns {Promise<Report>}
+ */
+async function runAsOneTransaction(statements, send) {
+  const note = "Temporary objects last for one transaction, so the script is run as one.";
+  const words = statements.map(keywords);
+  const others = words.flatMap((it, at) => (SETTING.test(it) ? [] : [at]));
+  if (words.slice(others[0], others.at(-1)).some((it) => /^pragma (\w+ \. )?foreign_keys [=(]/.test(it))) {
+    throw new Error(`Not run. ${note} PRAGMA foreign_keys has no effect within it: put it first.`);
+  }
+
+  const nested = words.map((it, at) => {
+    if (TRANSACTION_START.test(it)) return "SAVEPOINT rq_console";
+    if (!TRANSACTION_END.test(it)) return statements[at];
+    return it.startsWith("rollback") ? "ROLLBACK TO rq_console" : "RELEASE rq_console";
+  });
+  const report = await runBatches([{ first: 0, statements: nested, kind: "commit" }], statements.length, true, send);
+  const results = report.results.map(({ result }, at) => ({ statement: statements[at] ?? "COMMIT", result }));
+  return { ...report, results, note };
+}
+
+/**
+ * Runs a script without a session.
+ * @param {Batch[]} batches
+ * @param {number} total the number of statements
+ * @param {boolean} isAtomic
+ * @param {Send} send
+ * @returns {Promise<Report>}
+ */
+async function runBatches(batches, total, isAtomic, send) {
   /** @type {Report["results"]} */
   const results = [];
-  const total = statements.length;
+  /** @type {string[]} */
+  let settings = [];
+  /** @type {Send} */
+  const sendWithSettings = async (statements, isTransaction) =>
+    (await send([...settings, ...statements], isTransaction)).slice(settings.length);
+
   for (const batch of batches) {
     let found;
     try {
-      found = await sendBatch(batch, send);
+      found = await sendBatch(batch, sendWithSettings);
     } catch (error) {
       if (batch.first === 0) throw error;
       return { results, failure: describeStop(batch.first + 1, total, error, results.length) };
     }
-    if (batch.kind === "script") return scriptReport(statements, found[0]);
+    settings = settingsAfter(batch, settings);
     const earlier = [...results];
     results.push(...found.map((result, at) => ({ statement: batch.statements[at] ?? "COMMIT", result })));
     const failed = found.findIndex(isFailure);
@@ -65,7 +117,7 @@ export async function runScript(statements, isAtomic, send, options) {
     const number = Math.min(total, batch.first + failed + 1);
     const undone = isAtomic
       ? "Nothing was changed: the transaction was rolled back."
-      : batch.kind === "single"
+      : batch.kind === "single" || batch.kind === "setting"
         ? ""
         : "Its transaction was rolled back.";
     return { results, failure: describeFailure(number, total, undone, earlier.length) };
@@ -74,12 +126,25 @@ export async function runScript(statements, isAtomic, send, options) {
 }
 
 /**
- * Runs a script in the session, which is kept only if a transaction stays open. An error does not end the transaction.
+ * The settings that later requests must repeat.
+ * @param {Batch} batch
+ * @param {string[]} earlier
+ */
+function settingsAfter({ statements, kind }, earlier) {
+  if (kind === "setting") return [...earlier, ...statements];
+  // A transaction ends `defer_foreign_keys`, and ignores `foreign_keys`.
+  const own = statements.filter((it) => SETTING.test(keywords(it)) && !keywords(it).includes("foreign_keys"));
+  return [...earlier.filter((it) => !keywords(it).includes("defer_foreign_keys")), ...own];
+}
+
+/**
+ * Runs a script in the session, which is kept only if a transaction stays open.
  * @param {string[]} statements
  * @param {session.Options} options
+ * @param {boolean} [rollsBack] whether an error ends the transaction, because the script would have ended it
  * @returns {Promise<Report>}
  */
-async function runInSession(statements, options) {
+async function runInSession(statements, options, rollsBack = false) {
   /** @type {Report["results"]} */
   const results = [];
   const { transaction } = session;
@@ -94,6 +159,7 @@ async function runInSession(statements, options) {
         if (transaction.state === "none") committed = results.length;
         continue;
       }
+      if (rollsBack && transaction.state !== "none") await session.run("ROLLBACK", options);
       let fate = transaction.state === "open" ? "The transaction is still open." : "";
       if (wasOpen && transaction.state === "none" && !result.error.includes("outcome unknown")) {
         fate = "The transaction was rolled back.";
@@ -137,42 +203,49 @@ function describeStop(number, total, error, committed) {
 }
 
 /**
- * Divides a script into requests.
+ * Divides a script into requests. Tells whether it ends all its transactions, and whether its statements share state
+ * that needs a session, or one transaction.
  * @param {string[]} statements
- * @param {boolean} isAtomic
- * @returns {Batch[] | undefined} nothing if the script leaves a transaction open
  */
-function plan(statements, isAtomic) {
-  if (isAtomic) return [{ first: 0, statements, kind: "commit" }];
+function plan(statements) {
   /** @type {Batch[]} */
   const batches = [];
   /** @type {Batch | undefined} */
   let open;
   /** @type {string | undefined} A savepoint outside of BEGIN, which starts a transaction too. */
   let savepoint;
-  let sharesState = false;
+  /** @type {"session" | "transaction" | undefined} */
+  let needs;
+  let hasInserted = false;
+  // The node refuses a request that consists of settings that it would forget.
+  const usesSettings = statements.some((statement) => !SETTING.test(keywords(statement)));
+
   for (const [first, statement] of statements.entries()) {
     const words = keywords(statement);
-    sharesState ||= statements.length > 1 && SHARED_STATE.test(words);
     const [, verb, name] = /^(savepoint|release)(?: savepoint)? (.+)$/.exec(words) ?? [];
     if (verb === "savepoint" && open === undefined) savepoint ??= unquoted(name);
-    sharesState ||= savepoint !== undefined;
-    if (TRANSACTION_END.test(words) || (verb === "release" && unquoted(name) === savepoint)) {
-      savepoint = undefined;
-    }
+
+    const readsCounter = COUNTER.test(words) && !words.startsWith("create ");
+    if (savepoint !== undefined) needs ??= "session";
+    if (readsCounter && first > 0 && (!hasInserted || words.includes("total_changes ("))) needs ??= "session";
+    if (TEMPORARY.test(words) && statements.length > 1) needs = "transaction";
+    hasInserted =
+      open !== undefined && !TRANSACTION_END.test(words) && (hasInserted || /^(insert|replace) /.test(words));
+
+    if (TRANSACTION_END.test(words) || (verb === "release" && unquoted(name) === savepoint)) savepoint = undefined;
     if (open !== undefined) {
       open.statements.push(statement);
       if (!TRANSACTION_END.test(words)) continue;
       open.kind = words.startsWith("rollback") ? "rollback" : "commit";
       open = undefined;
     } else {
-      const batch = /** @type {Batch} */ ({ first, statements: [statement], kind: "single" });
+      const kind = usesSettings && SETTING.test(words) ? "setting" : "single";
+      const batch = /** @type {Batch} */ ({ first, statements: [statement], kind });
       batches.push(batch);
-      if (/^begin( deferred| immediate| exclusive| concurrent)?( transaction( \S+)?)?$/.test(words)) open = batch;
+      if (TRANSACTION_START.test(words)) open = batch;
     }
   }
-  if (open !== undefined || savepoint !== undefined) return undefined;
-  return sharesState ? [{ first: 0, statements, kind: "script" }] : batches;
+  return { batches, isClosed: open === undefined && savepoint === undefined, needs };
 }
 
 /**
@@ -183,8 +256,8 @@ function plan(statements, isAtomic) {
  */
 async function sendBatch({ statements, kind }, send) {
   if (kind === "single") return send(statements, false);
-  // One string stops at its first error. The empty transaction makes the node treat it as a write, whatever comes first.
-  if (kind === "script") return send([["BEGIN", "COMMIT", ...statements].join("\n;")], false);
+  // The node accepts a setting on its own only in a transactional request.
+  if (kind === "setting") return send(statements, true);
   if (kind === "rollback") {
     return send(["SAVEPOINT rq_console", ...statements.slice(1, -1), "ROLLBACK TO rq_console"], true);
   }
@@ -200,25 +273,6 @@ async function sendBatch({ statements, kind }, send) {
  */
 function isBlock(statements) {
   return /^begin\b/.test(keywords(statements[0])) && /^(commit|end)\b/.test(keywords(statements.at(-1) ?? ""));
-}
-
-/**
- * The report on a script that was sent as one string, which has only one result.
- * @param {string[]} statements
- * @param {Result} result
- * @returns {Report}
- */
-function scriptReport(statements, result) {
-  if (isFailure(result)) {
-    const failure =
-      "The script stopped at its first error, and an open transaction was rolled back. " +
-      "Changes committed before the error remain.";
-    return { results: [{ statement: statements.join(";\n"), result }], failure };
-  }
-  const note =
-    "All statements were run. They share temporary tables, settings or counters, so they ran as one request, " +
-    "which returns only its last result.";
-  return { results: [{ statement: statements.at(-1) ?? "", result }], note };
 }
 
 /**

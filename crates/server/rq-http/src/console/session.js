@@ -11,6 +11,9 @@ import { parse } from "./values.js";
 /** @import { Result, Value } from "./values.js" */
 /** @typedef {{values?: Value[], level: string, signal?: AbortSignal, pragma?: string | null}} Options */
 
+/** How long a check of the transaction may delay the next statement, in milliseconds. */
+const CHECK_TIMEOUT = 5000;
+
 /**
  * The state of the session's transaction. The node has given up an `aborted` one, and a `lost` one can no longer be
  * reached. Both reject statements until ROLLBACK, so that none is committed on its own by mistake.
@@ -30,6 +33,9 @@ let baton = null;
 /** @type {string | null | undefined} The PRAGMA for foreign keys with which the session began. */
 let firstPragma;
 
+/** @type {Promise<unknown>} Settles when the last request has ended. */
+let previous = Promise.resolve();
+
 /**
  * Sends requests in the session.
  * @param {object[]} requests
@@ -37,7 +43,15 @@ let firstPragma;
  * @param {RequestInit} options
  * @returns {Promise<any[]>}
  */
-async function pipeline(requests, level, options) {
+function pipeline(requests, level, options) {
+  // Each request needs the baton of the one before it.
+  const response = previous.then(() => send(requests, level, options));
+  previous = response.catch(() => {});
+  return response;
+}
+
+/** @type {typeof pipeline} */
+async function send(requests, level, options) {
   const headers = {
     "Content-Type": "application/json",
     "X-Rq-Release-Lock": "1",
@@ -84,15 +98,20 @@ export async function run(sql, { values, level, signal, pragma }) {
     else if (result.error === undefined) transaction.statements += 1;
     if (result.error === undefined && /^(create|alter|drop|savepoint|release|rollback)\b/.test(words))
       transaction.definitions.push(sql);
-    if (result.error !== undefined && transaction.state === "open") {
-      // Most errors leave a transaction usable. In an aborted one, every statement fails.
-      const [probe] = await pipeline([execute("SELECT 1")], level, { signal });
-      if (probe.type === "error") transaction.state = "aborted";
-    }
+    if (autocommit.response.is_aborted) transaction.state = "aborted";
     return result;
   } catch (error) {
     throw new Error(lose(error, /^(commit|end|release)\b/.test(words), signal));
   }
+}
+
+/** Finds out whether the node has aborted the open transaction. If it does not respond, the next statement will tell. */
+export async function check() {
+  if (transaction.state !== "open") return;
+  const [found] = await pipeline([{ type: "get_autocommit" }], "none", {
+    signal: AbortSignal.timeout(CHECK_TIMEOUT),
+  }).catch(() => []);
+  if (found?.response?.is_aborted && transaction.state === "open") transaction.state = "aborted";
 }
 
 /**
@@ -117,6 +136,6 @@ function lose(error, mayCommit, signal) {
 
 /** Ends the session, and with it an open transaction. If the request fails, the node's idle timeout does that. */
 export function close() {
-  if (baton !== null) pipeline([{ type: "close" }], "none", { keepalive: true }).catch(() => {});
+  if (baton !== null) send([{ type: "close" }], "none", { keepalive: true }).catch(() => {});
   baton = null;
 }

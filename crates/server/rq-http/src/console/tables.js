@@ -1,5 +1,6 @@
 // The list of tables and views, with their row counts, beside the chosen one.
 
+import { read } from "./api.js";
 import { browse, count } from "./browse.js";
 import { byId, hint, make, problem } from "./dom.js";
 import { tableLink } from "./filters.js";
@@ -8,6 +9,9 @@ import { quoted } from "./statements.js";
 
 const list = byId("table-list", HTMLElement);
 const place = byId("table", HTMLElement);
+
+const NO_LEADER =
+  'The cluster has no leader. To read this node\'s copy, which may be out of date, set "Read" below the SQL editor to none.';
 
 /** Counts the calls of `show`, so that a slow one does not replace the result of a later one. */
 let calls = 0;
@@ -22,11 +26,16 @@ export async function show(path, parameters) {
   const call = calls;
   const fill = (/** @type {HTMLElement} */ part, /** @type {Node[]} */ ...contents) =>
     call === calls && part.replaceChildren(...contents);
+  let isWaiting = true;
+  if (!place.hasChildNodes()) fill(place, hint("Waiting for the node …"));
+  // The node waits for a leader before it fails a read, and the tables appear if one is elected meanwhile.
+  lacksLeader().then((lacks) => lacks && isWaiting && fill(place, problem(NO_LEADER)));
   try {
     const all = (await tables()).map((table) => ({
       ...table,
       label: make("span", {}, table.type === "view" ? "view" : ""),
     }));
+    isWaiting = false;
     const name = path === "" ? all[0]?.name : decodeURIComponent(path);
     const items = all.map((table) => {
       const ariaCurrent = table.name === name ? "page" : null;
@@ -56,6 +65,13 @@ export async function show(path, parameters) {
         ),
       );
   } catch (error) {
-    fill(place, problem(error));
+    isWaiting = false;
+    fill(place, problem(String(error).includes("leader not found") ? NO_LEADER : error));
   }
+}
+
+/** Whether this node knows no leader. A user without the permission `status` cannot tell. */
+async function lacksLeader() {
+  const store = await read("status?key=store").catch(() => undefined);
+  return store?.leader?.node_id === "";
 }

@@ -2,7 +2,8 @@
 
 import { byId } from "./dom.js";
 import { plural } from "./format.js";
-import { close, transaction } from "./session.js";
+import { poller } from "./poll.js";
+import { check, close, transaction } from "./session.js";
 
 const bar = byId("transaction-bar", HTMLElement);
 const commit = byId("commit", HTMLButtonElement);
@@ -15,6 +16,12 @@ const rollBack = byId("roll-back", HTMLButtonElement);
 export function start(run) {
   commit.addEventListener("click", () => run("COMMIT"));
   rollBack.addEventListener("click", () => run("ROLLBACK"));
+  poller(async () => {
+    // The buttons are disabled while a statement is running.
+    if (transaction.state !== "open" || commit.disabled) return;
+    await check();
+    if (transaction.state !== "open") show(commit.disabled);
+  }).start();
   window.addEventListener("beforeunload", (event) => {
     if (transaction.state === "open") event.preventDefault();
   });

@@ -91,6 +91,7 @@ struct ChangeStream {
     /// The tables whose changes the client wants. Empty means all tables.
     tables: Vec<String>,
     framing: Framing,
+    values: changes::Values,
     /// The longest time without any output. After that time, a keep-alive is sent.
     pause_max: Duration,
 }
@@ -138,6 +139,7 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
         initial_gap,
         tables: call.params.tables.clone(),
         framing,
+        values: if call.params.exact { changes::Values::Exact } else { changes::Values::Plain },
         pause_max: call.service.limits().stream_pause_max,
     };
 
@@ -223,7 +225,7 @@ impl ChangeStream {
                 if changes.is_empty() {
                     return None;
                 }
-                changes::write_entry(&mut line, index, clock_ms, &changes, false);
+                changes::write_entry(&mut line, index, clock_ms, &changes, self.values);
                 Some((index, line))
             }
             Recorded::Gap { index, reason } => {

@@ -69,6 +69,17 @@ impl Session {
         matches!(self.transaction, TransactionStatus::Autocommit)
     }
 
+    /// Whether the open transaction is known to be aborted, so that it can only be rolled back.
+    pub fn is_aborted(&self) -> bool {
+        match &self.transaction {
+            TransactionStatus::Autocommit => false,
+            TransactionStatus::Open(open) => open.is_aborted(),
+            TransactionStatus::Over(outcome) => {
+                matches!(outcome, TransactionOutcome::NotCommitted(_))
+            }
+        }
+    }
+
     /// Whether the last statement was a COMMIT that has failed and ended its transaction. A ROLLBACK
     /// then succeeds, because error handlers send one, as SQLite requires after a busy COMMIT.
     pub fn has_failed_commit(&self) -> bool {

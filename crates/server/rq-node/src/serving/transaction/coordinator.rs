@@ -290,6 +290,11 @@ impl Coordinator {
         self.commit.outcome(reason)
     }
 
+    /// Whether an operator has aborted the transaction on this node.
+    pub(crate) fn is_aborted(&self) -> bool {
+        self.listing.is_aborted()
+    }
+
     /// Commits. If the future is dropped, the transaction may be left [in doubt](Self::is_in_doubt).
     pub(crate) async fn commit(&mut self, caller: &Caller) -> Result<(), SessionError> {
         if self.listing.is_aborted() {
