@@ -8,6 +8,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ObjectKind, SchemaObject, TableDefinition};
 
+/// The suffixes of the shadow tables that sqlite-vec has once for each virtual table.
+const VECTOR_TABLES: [&str; 4] = ["auxiliary", "chunks", "info", "rowids"];
+
+/// The suffixes of the shadow tables that sqlite-vec has for a column, without its number.
+const VECTOR_COLUMN_TABLES: [&str; 8] = [
+    "diskann_buffer",
+    "diskann_nodes",
+    "metadatachunks",
+    "metadatatext",
+    "rescore_chunks",
+    "rescore_vectors",
+    "vector_chunks",
+    "vectors",
+];
+
 /// The virtual tables of a schema. As in SQL, the case of ASCII letters in names does not matter.
 #[derive(Clone, Debug, Default)]
 pub struct VirtualTables {
@@ -121,10 +136,12 @@ fn evidence(module: &str, suffix: &str) -> Option<Evidence> {
 
     // sqlite-vec numbers the tables of its columns with two digits.
     let stem = suffix.trim_end_matches(|character: char| character.is_ascii_digit());
-    match (stem, suffix.len() - stem.len()) {
-        ("auxiliary" | "chunks" | "info" | "rowids", 0)
-        | ("metadatachunks" | "metadatatext" | "vector_chunks", 2) => {
-            Some(Evidence::KnownExtension)
+    match suffix.len() - stem.len() {
+        0 if VECTOR_TABLES.contains(&stem) => Some(Evidence::KnownExtension),
+        2 if VECTOR_COLUMN_TABLES.contains(&stem) => Some(Evidence::KnownExtension),
+        // A later version may have another kind of index.
+        2 if stem.ends_with(|character: char| character.is_ascii_alphabetic()) => {
+            Some(Evidence::Guess)
         }
         _ => None,
     }
@@ -174,6 +191,13 @@ mod tests {
             ("my \"vectors\"_VECTOR_chunks01", Some(("My \"Vectors\"", Evidence::KnownExtension))),
             ("vec_metadatatext00", Some(("vec", Evidence::KnownExtension))),
             ("vec_rowids", Some(("vec", Evidence::KnownExtension))),
+            ("vec_vectors00", Some(("vec", Evidence::KnownExtension))),
+            ("vec_rescore_chunks00", Some(("vec", Evidence::KnownExtension))),
+            ("vec_rescore_vectors01", Some(("vec", Evidence::KnownExtension))),
+            ("vec_diskann_nodes00", Some(("vec", Evidence::KnownExtension))),
+            ("vec_diskann_buffer00", Some(("vec", Evidence::KnownExtension))),
+            ("vec_ivf_cells00", Some(("vec", Evidence::Guess))),
+            ("vec_vectors", None),
             ("vec_log_2026_12", None),
             ("vec_archive", None),
             ("vec_archive_2024", None),

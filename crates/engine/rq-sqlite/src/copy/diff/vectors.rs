@@ -18,7 +18,7 @@ impl Comparison {
         let columns =
             match old.name[owner.name.len()..].trim_end_matches(|it: char| it.is_ascii_digit()) {
                 "_chunks" => ["validity", "rowids"].as_slice(),
-                "_vector_chunks" => &["vectors"],
+                "_vector_chunks" | "_rescore_chunks" => &["vectors"],
                 "_metadatachunks" => &["data"],
                 _ => return Ok(false),
             };
