@@ -385,10 +385,10 @@ fn run_application_on_mount(machine: &SystemContainer) {
 fn run_application_in_directory(machine: &SystemContainer) {
     let rqctl = "cd /root && env -i HOME=/root rqctl";
     let advice = machine.run(&format!("{rqctl} init localhost:4011 --name apps --instance"));
-    let install =
-        advice.lines().find(|line| line.contains("ssh")).unwrap().split('\'').nth(1).unwrap();
+    let (_, install) =
+        advice.lines().find_map(|line| line.split_once(" ssh -t localhost ")).unwrap();
     machine.run(&format!(
-        "cd /root && cp -rp apps/localhost rq-init && {}",
+        "cd /root && cp -rp apps/localhost rq-init && sh -c {}",
         install.replace("sudo ", "")
     ));
     let settings = rq_tests::manual::block_with("apps", "ini", "RUN_AS").join("\n");

@@ -5,15 +5,18 @@ use super::{
     *,
 };
 
-/// The host `db1`, as a directory. Its `ssh` moves `/etc` and `/var` there.
-struct Host(TempDir);
+/// The host `db1`, as a directory and a login shell. Its `ssh` moves `/etc` and `/var` there.
+struct Host(TempDir, &'static str);
 
 impl Host {
     /// A host on which the package is installed.
     fn new() -> Self {
-        let host = Self(home());
-        for directory in ["home", "etc/rq", "var/lib/rq"] {
+        let host = Self(home(), "sh");
+        for directory in ["bin", "home", "etc/rq", "var/lib/rq"] {
             fs::create_dir_all(host.0.path().join(directory)).unwrap();
+        }
+        for (program, original) in [("bin/sudo", "/usr/bin/env"), ("bin/systemctl", "/bin/true")] {
+            std::os::unix::fs::symlink(original, host.0.path().join(program)).unwrap();
         }
         host.write("etc/rq/rqd.toml", include_str!("../../../rqd/package/rqd.toml"));
         host
@@ -33,11 +36,13 @@ impl Host {
     fn run(&self, workstation: &TempDir, command: &str) -> Outcome {
         let tools = r#"
             scp() { local to=${@: -1}; cp "${@:1:$#-1}" "$ROOT/home/${to#*:}"; }
-            ssh() (cd "$ROOT/home" && sh -c "sudo() { \"\$@\"; }; systemctl() { :; }
-                $(sed "s, /etc/, $ROOT/etc/,g; s, /var/, $ROOT/var/,g; s, -o rq -g rq,,g" <<< "${@: -1}")")
+            ssh() (cd "$ROOT/home" && PATH=$ROOT/bin:$PATH XDG_CONFIG_HOME=$SCRATCH XDG_DATA_HOME=$SCRATCH $LOGIN_SHELL -c \
+                "$(sed "s, /etc/, $ROOT/etc/,g; s, /var/, $ROOT/var/,g; s, -o rq -g rq,,g" <<< "${@: -1}")")
         "#;
         let mut shell = Command::new("bash");
         shell.args(["-c", &format!("{tools}{command}")]).env("ROOT", self.0.path());
+        let scratch = home();
+        shell.env("LOGIN_SHELL", self.1).env("SCRATCH", scratch.path());
         shell.current_dir(workstation).output().unwrap().into()
     }
 
@@ -93,6 +98,30 @@ fn printed_commands_install_only_over_their_own_cluster() {
             fs::remove_file(file).unwrap();
         }
         host.accepts(&other, &replace);
+    }
+}
+
+#[test]
+fn printed_commands_do_not_depend_on_the_login_shell() {
+    let [own, other] = [home(), home()];
+    let [install, replace] = [&own, &other].map(|it| Host::command(it, "init db1"));
+    let [renewal, foreign] = [&own, &other].map(|it| Host::command(it, "tls renew --dir prod"));
+    for command in [&install, &renewal] {
+        assert!(command.contains("ssh -t db1 'sh -c '"), "{command}");
+    }
+
+    let is_installed = |shell: &&str| Command::new(shell).arg("--version").output().is_ok();
+    for shell in ["bash", "fish", "tcsh", "zsh"].into_iter().filter(is_installed) {
+        let host = Host(Host::new().0, shell);
+        host.accepts(&own, &install);
+        host.refuses(&other, &replace, "another cluster");
+        host.refuses(&other, &foreign, "another cluster");
+        host.accepts(&own, &renewal);
+
+        let words = [r"ESCAPE '\'", r"a\\b\n", r"end\"];
+        let print = format!("printf %s {}", rq_text::command_line(&words));
+        let printed = host.run(&own, &rq_text::command_line(&["ssh", "db1", &print]));
+        assert_eq!(printed.stdout, words.concat(), "{shell}");
     }
 }
 

@@ -13,9 +13,24 @@ pub fn command_line<W: AsRef<str>>(words: &[W]) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=@%+".contains(c);
     let quoted = words.iter().map(|word| match word.as_ref() {
         word if !word.is_empty() && word.chars().all(is_plain) => word.to_owned(),
-        word => format!("'{}'", word.replace('\'', r"'\''")),
+        word => in_single_quotes(word),
     });
     quoted.collect::<Vec<_>>().join(" ")
+}
+
+/// Quotes a word so that `sh` and fish read the same text.
+fn in_single_quotes(word: &str) -> String {
+    let mut quoted = String::from("'");
+    let mut characters = word.chars().peekable();
+    while let Some(character) = characters.next() {
+        match (character, characters.peek()) {
+            ('\'', _) => quoted.push_str(r"'\''"),
+            // In fish, a backslash escapes these characters even within single quotes.
+            ('\\', Some('\\' | '\'') | None) => quoted.push_str(r"'\\'"),
+            _ => quoted.push(character),
+        }
+    }
+    quoted + "'"
 }
 
 /// Says what is probably unintended about a password that was read from a file. A server would only call it wrong.

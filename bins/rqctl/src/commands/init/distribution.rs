@@ -55,8 +55,14 @@ fn command(directory: &Path, paths: &[&Path]) -> Option<String> {
         "\n   {} && {} && {}",
         command_line(&["ssh", &host.name, &format!("mkdir -p -m 700 {staging}")]),
         command_line(&copy),
-        command_line(&["ssh", "-t", &host.name, &install])
+        remote_command(&host.name, &install)
     ))
+}
+
+/// The command that runs a script of `sh` on a host. `ssh` hands its command to the login shell,
+/// and fish or tcsh would skip the parts that they do not understand, such as a check.
+pub(super) fn remote_command(host: &str, script: &str) -> String {
+    command_line(&["ssh", "-t", host, &command_line(&["sh", "-c", script])])
 }
 
 /// The start of a shell command, which exits unless the service on the host has one of this

@@ -535,8 +535,11 @@ fn print(
             let (source, name) = (quoted(directory.join(&host.id)), &host.name);
             let target = if name.contains(':') { format!("[{name}]") } else { name.clone() };
             text.push_str(&format!(
-                "   scp -rp {source} {target}:rq-init && ssh -t {name} {}\n",
-                command_line(&[installation::command(&directory.join(&host.id))?])
+                "   scp -rp {source} {target}:rq-init && {}\n",
+                distribution::remote_command(
+                    name,
+                    &installation::command(&directory.join(&host.id))?
+                )
             ));
         }
     }
