@@ -13,7 +13,7 @@ use std::{
     thread,
 };
 
-use rq_tests::Node;
+use rq_tests::{Node, Random};
 use rusqlite::{Connection, params_from_iter, types};
 use serde_json::Value;
 
@@ -144,10 +144,10 @@ fn forward_requests(
 }
 
 /// Runs the recorded statements on new data, and returns SQLite's steps and the changed rows.
-fn replay(rows: u32, statements: &[Vec<Value>]) -> (u64, u64) {
+fn replay(setup: &str, statements: &[Vec<Value>]) -> (u64, u64) {
     const STEPS_PER_CALL: u8 = 10;
     let mut database = Connection::open_in_memory().unwrap();
-    database.execute_batch(&schema(rows)).unwrap();
+    database.execute_batch(setup).unwrap();
     let version: i64 = database.query_row("PRAGMA schema_version", [], |row| row.get(0)).unwrap();
     let changes_before = database.total_changes();
 
@@ -174,13 +174,26 @@ fn replay(rows: u32, statements: &[Vec<Value>]) -> (u64, u64) {
 
 /// Runs a job on tables of this size. Returns SQLite's steps, and whether the plan has warned.
 fn measure(node: &Node, relay: &RecordingRelay, sql: &str, rows: u32) -> (u64, bool) {
-    execute(node, &schema(rows));
-    let flags =
-        format!("--host {} --yes --max-rows 200 --batch-time 1h --pause 1ms", relay.address);
-    let output = Desk::new().ok(&format!("rqctl batch {flags} '{sql}'"));
-    let (steps, changed) = replay(rows, &relay.take_statements());
+    measure_after(node, relay, &schema(rows), sql, 200)
+}
 
-    let (_, expected) = replay(rows, &[vec![sql.into()]]);
+/// Like [`measure`], on the tables that `setup` creates.
+fn measure_after(
+    node: &Node,
+    relay: &RecordingRelay,
+    setup: &str,
+    sql: &str,
+    batch_rows: u32,
+) -> (u64, bool) {
+    execute(node, setup);
+    let flags = format!(
+        "--host {} --yes --max-rows {batch_rows} --batch-time 1h --pause 1ms",
+        relay.address
+    );
+    let output = Desk::new().ok(&format!("rqctl batch {flags} '{sql}'"));
+    let (steps, changed) = replay(setup, &relay.take_statements());
+
+    let (_, expected) = replay(setup, &[vec![sql.into()]]);
     assert!(changed == expected && changed > 0, "{sql}: {changed} rows instead of {expected}");
     (steps, output.contains("To avoid that"))
 }
@@ -239,4 +252,97 @@ fn a_subquery_that_yields_keys_is_not_scanned_for_each_row() {
         let (steps, _) = measure(&node, &relay, &sql, SMALL_ROWS);
         assert!(steps < u64::from(SMALL_ROWS).pow(2), "{steps} steps: {sql}");
     }
+}
+
+/// A statement that joins its table with imported rows.
+#[derive(Debug)]
+struct JoinShape {
+    /// The rest of the target's definition, after the name of its key.
+    key: &'static str,
+    /// The declared types of the compared columns: the target's, and the import's.
+    types: [&'static str; 2],
+    is_indexed: bool,
+    /// How many rows of the target have the same value.
+    rows_per_value: u32,
+    sql: String,
+}
+
+impl JoinShape {
+    fn generate(random: &mut Random) -> Self {
+        let source = random.pick(&[
+            "imported",
+            "(SELECT code, max(tier) AS tier FROM imported GROUP BY code)",
+            "(SELECT DISTINCT code, tier FROM imported)",
+            "(SELECT code, tier FROM imported LIMIT 1e6)",
+        ]);
+        let types = ["INTEGER", "TEXT", "REAL", "NUMERIC"];
+        let own = *random.pick(&types[..2]);
+        let other = *random.pick(&types);
+        let operand = match own {
+            "TEXT" => {
+                random.pick(&["CAST(s.code AS INTEGER)", "CAST(CAST(s.code AS INT) AS TEXT)"])
+            }
+            _ => random.pick(&["s.code", "s.code", "s.code + 0", "CAST(s.code AS INTEGER)"]),
+        };
+        let filter = random.pick(&["", " AND t.n = 0", " AND s.tier > 0"]);
+        let key = *random.pick(&[
+            "INTEGER PRIMARY KEY",
+            "INTEGER PRIMARY KEY",
+            "TEXT NOT NULL PRIMARY KEY",
+        ]);
+        Self {
+            key,
+            types: [own, other],
+            is_indexed: random.below(4) > 0,
+            rows_per_value: *random.pick(&[1, 5]),
+            sql: format!(
+                "UPDATE t SET n = s.tier FROM {source} AS s WHERE t.code = {operand}{filter}"
+            ),
+        }
+    }
+
+    /// Both tables grow with `rows`, but the import stays too small for a warning of its own.
+    fn setup(&self, rows: u32) -> String {
+        let Self { key, types: [own, other], .. } = self;
+        let index = if self.is_indexed { "CREATE INDEX t_by_code ON t (code);" } else { "" };
+        format!(
+            "DROP TABLE IF EXISTS t; DROP TABLE IF EXISTS imported;
+            CREATE TABLE t (id {key}, code {own}, n); {index}
+            WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT {rows})
+            INSERT INTO t SELECT i, i % {}, 0 FROM c;
+            CREATE TABLE imported (code {other}, tier);
+            INSERT INTO imported SELECT rowid, 1 FROM t WHERE rowid <= {}",
+            rows / self.rows_per_value,
+            rows / 10
+        )
+    }
+
+    /// Whether an index of the target serves the comparison.
+    fn has_usable_index(&self) -> bool {
+        self.is_indexed && (self.types[0] != "TEXT" || self.sql.contains("AS TEXT"))
+    }
+}
+
+#[test]
+fn generated_joins_cost_linear_time_or_lack_an_index_and_warn() {
+    let (mut random, seed) = Random::from_environment(1);
+    let (node, relay) = start_behind_relay();
+    let mut failures = Vec::new();
+    for _ in 0..30 {
+        let shape = JoinShape::generate(&mut random);
+        // Both sizes need about as many batches, each of which reads the import once.
+        let run = |rows| measure_after(&node, &relay, &shape.setup(rows), &shape.sql, rows / 4);
+        let (small, has_warned) = run(SMALL_ROWS);
+        if has_warned {
+            if shape.has_usable_index() {
+                failures.push(format!("a warning: {shape:?}"));
+            }
+            continue;
+        }
+        let (large, _) = run(4 * SMALL_ROWS);
+        if large > 7 * small {
+            failures.push(format!("{small} and {large} steps: {shape:?}"));
+        }
+    }
+    assert!(failures.is_empty(), "seed {seed}: {failures:#?}");
 }

@@ -53,6 +53,7 @@ const STATEMENTS: &[&str] = &[
     "UPDATE t SET u = u + 1000 WHERE",
     "UPDATE t SET a = (SELECT count(*) FROM log) WHERE",
     "UPDATE t SET a = a + o.y FROM other AS o WHERE o.x = t.b AND",
+    "UPDATE t SET a = o.i FROM (WITH c(i) AS (SELECT 0 UNION SELECT i + 2 FROM c LIMIT 25) SELECT i FROM c) AS o WHERE t.u = o.i + 0 AND",
     "UPDATE t SET a = o.n FROM (SELECT x, sum(y) AS n FROM other GROUP BY x) AS o WHERE o.x = t.b AND",
 ];
 

@@ -192,11 +192,13 @@ impl<'a> Job<'a> {
             let sql = self.queries.select_keys(&within(&self.queries, &range), "", &limit);
             self.window_end = Some(self.read_keys(&sql).await?.pop().unwrap_or(range.end.clone()));
         }
-        let (matches, window) = match self.window_end.clone() {
-            Some(end) => (self.queries.matches_without_index(), KeyRange { end, ..range }),
-            None => (self.queries.matches(), range),
+        let window = KeyRange { end: self.window_end.clone().unwrap_or(range.end), ..range };
+        let bounds = within(&self.queries, &window);
+        let matches = match self.window_end {
+            Some(_) => self.queries.matches_in(&bounds),
+            None => self.queries.matches(),
         };
-        let condition = format!("{} AND {matches}", within(&self.queries, &window));
+        let condition = format!("{bounds} AND {matches}");
         let sql = self.queries.select_keys(&condition, "", &self.size.rows.to_string());
         let keys = self.read_keys(&sql).await?;
         if keys.is_empty() {

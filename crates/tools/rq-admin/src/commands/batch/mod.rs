@@ -4,6 +4,7 @@
 //! how to undo. The nodes keep no state of a job: all of it is in a [`position`].
 
 mod job;
+mod joins;
 mod plan;
 mod report;
 mod scans;
@@ -16,6 +17,7 @@ mod queries;
 mod recorded;
 mod row_ids;
 mod source;
+mod steps;
 
 use std::time::Duration;
 

@@ -12,10 +12,11 @@ use rq_sql::{
 use rq_terminal::failure::{Exit, Failure};
 
 use super::{
+    joins,
     key::Key,
     position::{KeyRange, Position},
-    queries::{QUERY_TIMEOUT, Queries, TableKey},
-    row_ids, scans,
+    queries::{Joins, QUERY_TIMEOUT, Queries, TableKey},
+    row_ids,
 };
 use crate::{
     Context,
@@ -154,16 +155,9 @@ pub(super) async fn analyze(
     );
     // The version comes first, so that any later change of the schema is noticed.
     let compiled = format!("EXPLAIN QUERY PLAN {sql}");
-    let lookups = scans::unique_lookups_query(&statement.table);
-    let queries = [
-        SCHEMA_VERSION,
-        LIST_DEFINITIONS,
-        &compiled,
-        &key_columns,
-        &lookups,
-        "PRAGMA foreign_keys",
-    ];
-    let [version, objects, steps, key_columns, lookups, foreign_keys] =
+    let queries =
+        [SCHEMA_VERSION, LIST_DEFINITIONS, &compiled, &key_columns, "PRAGMA foreign_keys"];
+    let [version, objects, steps, key_columns, foreign_keys] =
         connection.read(queries, QUERY_TIMEOUT).await?;
     let (objects, enforces_foreign_keys) = (definitions(objects), integer(&foreign_keys)? != 0);
     let table = objects
@@ -190,16 +184,18 @@ pub(super) async fn analyze(
              of its moment"
         )));
     }
-    Ok(Queries {
+    let mut queries = Queries {
         sql: sql.to_owned(),
         computes_whole_subquery: computes_whole_subquery(&steps),
-        is_driven_by_subquery: scans::is_driven_by_subquery(&statement, steps, &lookups),
+        joins: Joins::default(),
         statement,
         key,
         schema_version: integer(&version)?,
         objects,
         enforces_foreign_keys,
-    })
+    };
+    queries.joins = Box::pin(joins::choose(connection, &queries)).await?;
+    Ok(queries)
 }
 
 async fn enforce_foreign_keys(

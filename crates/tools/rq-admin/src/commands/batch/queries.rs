@@ -15,6 +15,9 @@ use super::key::{self, Key};
 /// examines fewer rows at a time.
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// The alias of a subquery that has one row, and only affects the plan.
+pub(super) const ONE_ROW: &str = "batch_one_row";
+
 /// A statement that was checked against one version of the schema, and the key of its table.
 #[derive(Clone, Debug)]
 pub(super) struct Queries {
@@ -28,8 +31,19 @@ pub(super) struct Queries {
     pub(super) enforces_foreign_keys: bool,
     /// Whether SQLite computes a subquery, view or common table expression of the statement whole.
     pub(super) computes_whole_subquery: bool,
-    /// Whether `FROM` is one such subquery, each of whose rows finds one row by a unique key.
-    pub(super) is_driven_by_subquery: bool,
+    pub(super) joins: Joins,
+}
+
+/// The statements in which SQLite chooses how to join the target with the `FROM` clause. The
+/// others search that clause for each row of the target.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Joins {
+    /// The queries on the whole table.
+    pub(super) in_table: bool,
+    /// The search in a range of keys.
+    pub(super) in_range: bool,
+    /// The write of a batch.
+    pub(super) in_write: bool,
 }
 
 /// The columns in whose order a job visits the rows.
@@ -47,16 +61,21 @@ pub(super) struct TableKey {
 impl Queries {
     /// The condition that the statement changes a row.
     pub(super) fn matches(&self) -> String {
-        let Some(from) = self.statement.from.as_ref().filter(|_| self.is_driven_by_subquery) else {
-            return self.matches_for_each_row();
-        };
+        if self.joins.in_table { self.matches_by_join("1") } else { self.matches_for_each_row() }
+    }
 
-        // This join costs no more than the subquery, which each batch computes anyway. In the other
-        // direction, SQLite could not index a comparison such as `t.id = CAST(s.id AS INTEGER)`.
+    /// Like [`Self::matches`], at a cost that depends only on the rows that meet `range`.
+    pub(super) fn matches_in(&self, range: &str) -> String {
+        if self.joins.in_range { self.matches_by_join(range) } else { self.matches_without_index() }
+    }
+
+    /// The condition that a row meets `range`, and is in the statement's join.
+    pub(super) fn matches_by_join(&self, range: &str) -> String {
+        let Some(from) = &self.statement.from else { return self.matches_for_each_row() };
         let condition = self.statement.condition.as_deref().unwrap_or("1");
         let columns = self.columns();
         format!(
-            "({}) IN (SELECT {} FROM {from}, {} WHERE {condition})",
+            "({}) IN (SELECT {} FROM {from}, {} WHERE ({condition}) AND {range})",
             self.collated(&columns, ""),
             columns.join(", "),
             self.target()
@@ -70,7 +89,9 @@ impl Queries {
             // SQLite runs the first subquery of FROM again for each row. It computes any later one
             // once, and indexes the result.
             Some(from) if self.computes_whole_subquery => {
-                format!("EXISTS (SELECT 1 FROM (SELECT 1) CROSS JOIN {from} WHERE {condition})")
+                format!(
+                    "EXISTS (SELECT 1 FROM (SELECT 1) AS {ONE_ROW} CROSS JOIN {from} WHERE {condition})"
+                )
             }
             Some(from) => format!("EXISTS (SELECT 1 FROM {from} WHERE {condition})"),
             None => format!("({condition})"),
@@ -79,8 +100,15 @@ impl Queries {
 
     /// Like [`Self::matches`], but SQLite can use no index for it. With an index other than the
     /// key's, each batch would visit all matching rows.
-    pub(super) fn matches_without_index(&self) -> String {
-        format!("CASE WHEN {} THEN 1 END", self.matches())
+    fn matches_without_index(&self) -> String {
+        without_index(&self.matches_for_each_row())
+    }
+
+    /// A range of keys whose bounds SQLite does not know, for a query that is only explained.
+    pub(super) fn any_range(&self) -> String {
+        let columns = self.columns().join(", ");
+        let bound = self.collated(&vec!["(SELECT 0)".to_owned(); self.key.columns.len()], "");
+        format!("({columns}) > ({bound}) AND ({columns}) <= ({bound})")
     }
 
     /// The condition that compares a row's key with `key`.
@@ -115,6 +143,7 @@ impl Queries {
         let condition = if from.is_some() {
             // The join needs the indexes of the other tables, so only the target's are ruled out.
             sql += &match &self.key.index {
+                _ if self.joins.in_write => String::new(),
                 Some(index) => format!(" INDEXED BY {}", quote_identifier(index)),
                 None => " NOT INDEXED".to_owned(),
             };
@@ -124,15 +153,39 @@ impl Queries {
         };
         sql.extend(assignments.iter().map(|assignments| format!(" SET {assignments}")));
         sql.extend(from.iter().map(|from| format!(" FROM {from}")));
-        let (columns, values) = self.operands_of_in();
         sql += &format!(
-            " WHERE {condition} AND ({columns}) IN (SELECT {values} FROM json_each(?1) AS batch_{job}) \
-             AND (SELECT schema_version FROM pragma_schema_version) = ?2"
+            " WHERE {condition} AND {} AND (SELECT schema_version FROM pragma_schema_version) = ?2",
+            self.is_in_batch(job)
         );
         Statement::with(
             format!("{} {}", marker(job), self.after_with_clause(&sql)),
             [Value::text(keys), Value::Integer(self.schema_version)],
         )
+    }
+
+    /// The condition that a row's key is in the first parameter.
+    fn is_in_batch(&self, job: &str) -> String {
+        let (columns, values) = self.operands_of_in();
+        let is_listed =
+            format!("({columns}) IN (SELECT {values} FROM json_each(?1) AS batch_{job})");
+        if !self.joins.in_write {
+            return is_listed;
+        }
+
+        // The join finds the rows. Every index ends with the row ID, so a range narrows its search.
+        let filter = without_index(&is_listed);
+        match self.key.index {
+            Some(_) => filter,
+            None => format!("{columns} BETWEEN ?1 ->> '$[0]' AND ?1 ->> '$[#-1]' AND {filter}"),
+        }
+    }
+
+    /// The query for the plan of a batch.
+    pub(super) fn explain_write(&self) -> Statement {
+        let mut write = self.write("0", "[]".to_owned());
+        // Only real batches have the marker.
+        write.sql = write.sql.replacen(&marker("0"), "EXPLAIN QUERY PLAN", 1);
+        write
     }
 
     /// SQLite uses the key's index only if the collation is on the left for one column, and on the
@@ -150,7 +203,7 @@ impl Queries {
         (columns.join(", "), self.collated(&values, ""))
     }
 
-    fn after_with_clause(&self, sql: &str) -> String {
+    pub(super) fn after_with_clause(&self, sql: &str) -> String {
         format!("{} {sql}", self.statement.with).trim_start().to_owned()
     }
 
@@ -175,4 +228,9 @@ impl Queries {
             pairs.map(|(sql, collation)| format!("{sql}{collation}{suffix}")).collect();
         terms.join(", ")
     }
+}
+
+/// The same condition, for which SQLite can use no index.
+fn without_index(condition: &str) -> String {
+    format!("CASE WHEN {condition} THEN 1 END")
 }

@@ -5,28 +5,26 @@
 
 use std::collections::BTreeSet;
 
-use rq_api::results::Cell;
 use rq_client::Statement;
 use rq_sql::{
-    batch::{BatchStatement, marker},
-    literal::quote_text,
+    batch::BatchStatement,
     quote_identifier,
     schema::{ConstraintKind, ObjectKind, SchemaObject, TableDefinition},
     token::{TokenKind, tokens},
 };
 
-use super::queries::{QUERY_TIMEOUT, Queries};
-use crate::commands::paced::connection::{Connection, RequestError, Rows, integer};
+use super::{
+    joins,
+    queries::{QUERY_TIMEOUT, Queries},
+    steps::{PlanStep, WHOLE_SUBQUERIES, leading_name, plan_steps},
+};
+use crate::commands::paced::connection::{Connection, RequestError, integer};
 
 /// A scan of fewer rows costs little beside the batch itself.
 const LARGE_TABLE_ROWS: i64 = 1000;
 
 /// How many rows are examined to find out whether a value is frequent.
 const SAMPLE_ROWS: i64 = 100_000;
-
-/// The steps of a query plan that compute a whole subquery once for each statement.
-const WHOLE_SUBQUERIES: [&str; 4] =
-    ["MATERIALIZE", "CO-ROUTINE", "LIST SUBQUERY", "SCALAR SUBQUERY"];
 
 /// A table that a batch reads in full, or in a large part.
 struct Scan {
@@ -55,13 +53,6 @@ impl Scan {
     }
 }
 
-/// A row of `EXPLAIN QUERY PLAN`.
-struct PlanStep {
-    id: i64,
-    parent: i64,
-    detail: String,
-}
-
 /// A significant token. A name is in lowercase and without quotes.
 struct Word {
     text: String,
@@ -81,10 +72,7 @@ pub(super) async fn warnings(
     if queries.enforces_foreign_keys {
         scans = foreign_key_scans(connection, &tables, &queries.statement).await?;
     }
-    let mut write = queries.write("0", "[]".to_owned());
-    // Only real batches have the marker.
-    write.sql = write.sql.replacen(&marker("0"), "EXPLAIN QUERY PLAN", 1);
-    let steps = plan_steps(connection.read_one(write, QUERY_TIMEOUT).await?);
+    let steps = plan_steps(connection.read_one(queries.explain_write(), QUERY_TIMEOUT).await?);
     scans.extend(statement_scans(queries, &tables, &steps));
     scans.extend(repeated_searches(queries, &tables, &steps));
 
@@ -95,7 +83,23 @@ pub(super) async fn warnings(
             warnings.push(scan.warning);
         }
     }
+    if warnings.is_empty() && joins::is_slower_than_statement(queries, &steps) {
+        let scan = scan_for_each_row(&queries.statement.table);
+        let [count] = connection.read([&scan.count_query()], QUERY_TIMEOUT).await?;
+        if integer(&count)? == LARGE_TABLE_ROWS {
+            warnings.push(scan.warning);
+        }
+    }
     Ok(warnings)
+}
+
+fn scan_for_each_row(table: &str) -> Scan {
+    let warning = format!(
+        "the job reads the whole FROM clause for each row of {table}. To avoid that, create an \
+         index on the columns of {table} that the join compares, or store the other side in a \
+         table with a primary key of the same types"
+    );
+    Scan { table: table.to_owned(), equal_columns: Vec::new(), warning }
 }
 
 /// The children, also those of cascades, in which the statement must find rows without an index.
@@ -254,42 +258,6 @@ fn repeated_searches(
     scans
 }
 
-/// A query for the terms, such as `(a=? AND b=?)`, by which a plan finds one row of a table.
-pub(super) fn unique_lookups_query(table: &str) -> String {
-    format!(
-        "SELECT '(rowid=?)' UNION ALL \
-         SELECT '(' || group_concat(ifnull(part.name, '<expr>') || '=?', ' AND ') || ')' \
-         FROM pragma_index_list({}) AS list, pragma_index_info(list.name) AS part \
-         WHERE list.\"unique\" AND NOT list.partial GROUP BY list.name",
-        quote_text(table)
-    )
-}
-
-/// Whether a statement's plan only scans one subquery, and finds a row of the target for each of
-/// its rows. `lookups` is the result of [`unique_lookups_query`].
-pub(super) fn is_driven_by_subquery(
-    statement: &BatchStatement,
-    plan: Rows,
-    lookups: &Rows,
-) -> bool {
-    let mut steps = plan_steps(plan);
-    steps.retain(|step| step.parent == 0);
-    let steps_of = |kinds: [&str; 2]| {
-        let details = steps.iter().map(|step| step.detail.as_str());
-        Vec::from_iter(details.filter(|detail| kinds.iter().any(|kind| detail.starts_with(kind))))
-    };
-    let [_] = steps_of(["MATERIALIZE ", "CO-ROUTINE "])[..] else { return false };
-    let [_, inner_loop] = steps_of(["SCAN ", "SEARCH "])[..] else { return false };
-    let Some(search) = inner_loop.strip_prefix("SEARCH ") else { return false };
-
-    let target = statement.alias.as_ref().unwrap_or(&statement.table);
-    let is_unique = lookups.iter().flatten().any(|lookup| match lookup {
-        Cell::Text(terms) => search.ends_with(terms.as_str()),
-        _ => false,
-    });
-    is_unique && leading_name(search).eq_ignore_ascii_case(target)
-}
-
 /// Whether the closest subquery around a step is computed whole, and not for each row.
 fn runs_once(steps: &[PlanStep], step: &PlanStep) -> bool {
     match steps.iter().find(|other| other.id == step.parent && other.id < step.id) {
@@ -297,16 +265,6 @@ fn runs_once(steps: &[PlanStep], step: &PlanStep) -> bool {
         Some(parent) if !parent.detail.starts_with("CORRELATED") => runs_once(steps, parent),
         _ => false,
     }
-}
-
-fn plan_steps(rows: Rows) -> Vec<PlanStep> {
-    let step = |row: Vec<Cell>| match <[Cell; 4]>::try_from(row).ok()? {
-        [Cell::Integer(id), Cell::Integer(parent), _, Cell::Text(detail)] => {
-            Some(PlanStep { id, parent, detail })
-        }
-        _ => None,
-    };
-    rows.into_iter().filter_map(step).collect()
 }
 
 /// The table or alias that a step reads in full. Building an automatic index does that too.
@@ -329,12 +287,6 @@ fn name_searched_without_index<'a>(steps: &[PlanStep], step: &'a PlanStep) -> Op
     let is_bare = !rest.contains(" USING ") && !rest.contains(" VIRTUAL TABLE ");
     let is_open_range = ["(rowid<?)", "(rowid>?)"].iter().any(|range| rest.ends_with(range));
     (is_correlated && (is_bare || is_open_range)).then(|| leading_name(rest))
-}
-
-/// The table or alias at the start of the rest of a step.
-fn leading_name(rest: &str) -> &str {
-    let name = rest.split(" USING ").next().unwrap_or(rest);
-    name.trim_end_matches(" LEFT-JOIN").trim_end_matches(" EXISTS").trim_start_matches("main.")
 }
 
 /// The description of the closest enclosing step that computes a whole subquery.
