@@ -13,17 +13,16 @@ use std::{
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream, stream::BoxStream};
 use object_store::{
-    Attribute, GetOptions, ObjectMeta, ObjectStoreExt as _, PutMode, PutOptions, UpdateVersion,
+    Attribute, ObjectMeta, ObjectStoreExt as _, PutMode, PutOptions, UpdateVersion,
     path::Path as Key,
 };
 
 use crate::{
     AtomicFile, Error, OpenError, Provider, StoreSettings, Upload, UploadOptions,
-    cloud::{self, Bucket},
+    cloud::{self, Bucket, Download},
     codec::{Digest, Hasher},
     local::{self, CHUNK_BYTES},
     split_query,
-    timeout::bounded_request,
 };
 
 /// [`Blob::create_from`] uploads a larger file in parts of at least this size.
@@ -159,9 +158,7 @@ impl Blob {
             Location::Local(path) => {
                 local::run(path, local::info).await?.ok_or_else(|| Error::NotAFile(path.clone()))
             }
-            Location::Cloud { bucket, key, .. } => {
-                Ok(bucket.request(|store| async move { store.head(key).await }).await?.into())
-            }
+            Location::Cloud { bucket, key, .. } => Ok(bucket.head(key).await?.meta.into()),
         }
     }
 
@@ -173,10 +170,7 @@ impl Blob {
     /// Returns the [user metadata](UploadOptions::metadata). It is empty for a missing object and for any local file.
     pub async fn metadata(&self) -> Result<BTreeMap<String, String>, Error> {
         let Location::Cloud { bucket, key, .. } = &self.0 else { return Ok(BTreeMap::new()) };
-        let head = bucket.request(|store| async move {
-            store.get_opts(key, GetOptions::new().with_head(true)).await
-        });
-        let Some(head) = optional(head.await)? else { return Ok(BTreeMap::new()) };
+        let Some(head) = optional(bucket.head(key).await)? else { return Ok(BTreeMap::new()) };
         let user = head.attributes.iter().filter_map(|(attribute, value)| match attribute {
             Attribute::Metadata(name) => Some((name.to_string(), value.to_string())),
             _ => None,
@@ -206,10 +200,7 @@ impl Blob {
         match &self.0 {
             Location::Local(path) => local::run(path, |path| local::read_range(path, range)).await,
             Location::Cloud { bucket, key, .. } => {
-                let range = &range;
-                bucket
-                    .request(|store| async move { store.get_range(key, range.clone()).await })
-                    .await
+                Download::start(bucket, key, Some(range)).await?.into_bytes().await
             }
         }
     }
@@ -226,12 +217,7 @@ impl Blob {
                 Ok(chunks.boxed())
             }
             Location::Cloud { bucket, key, .. } => {
-                let object = bucket.request(|store| async move { store.get(key).await }).await?;
-                let chunks = stream::try_unfold(object.into_stream(), async |mut chunks| {
-                    let chunk = bounded_request(chunks.try_next()).await?;
-                    Ok(chunk.map(|chunk| (chunk, chunks)))
-                });
-                Ok(chunks.boxed())
+                Ok(Download::start(bucket, key, None).await?.into_stream())
             }
         }
     }

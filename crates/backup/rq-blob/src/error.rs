@@ -106,7 +106,12 @@ impl Error {
     pub fn is_unauthorized(&self) -> bool {
         let is_denied = matches!(self, Self::Cloud(object_store::Error::PermissionDenied { .. }))
             || self.mentions(explain::ACCESS_DENIED);
-        self.has_invalid_credentials() || (is_denied && !self.is_retained())
+        self.has_invalid_credentials() || (is_denied && !self.is_retained() && !self.is_cold())
+    }
+
+    /// Whether the object is in cold storage, and must be retrieved before it can be read.
+    pub fn is_cold(&self) -> bool {
+        self.mentions(explain::COLD)
     }
 
     /// Whether a retention policy, a hold or an object lock forbids replacing or deleting the object.

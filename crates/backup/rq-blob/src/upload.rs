@@ -117,7 +117,7 @@ impl Object {
 
     async fn put(&self, content: &PutPayload) -> Result<(), Error> {
         let Self { bucket, key, attributes } = self;
-        let stored = bucket.request(|store| async move {
+        let stored = bucket.upload_request(content.content_length(), |store| async move {
             store.put_opts(key, content.clone(), PutOptions::from(attributes.clone())).await
         });
         bucket.while_sending(content.content_length(), stored).await.map(drop)
@@ -137,7 +137,7 @@ impl Object {
     async fn start(&self) -> Result<Box<dyn MultipartUpload>, Error> {
         let Self { bucket, key, attributes } = self;
         bucket
-            .request(|store| async move {
+            .upload_request(usize::MAX, |store| async move {
                 store.put_multipart_opts(key, attributes.clone().into()).await
             })
             .await

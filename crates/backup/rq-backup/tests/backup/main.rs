@@ -15,3 +15,4 @@ mod s3;
 #[expect(dead_code, reason = "other suites use more of it")]
 mod s3_server;
 mod stores;
+mod transfers;

@@ -42,6 +42,8 @@ pub(crate) enum Dialect {
     ObjectLock,
     /// Redirects requests that are not signed for `eu-north-1`.
     OtherRegion,
+    /// Names its region only in the body of an error, as Garage does.
+    RegionInBody,
 }
 
 /// A fault to inject into a request.
@@ -63,6 +65,8 @@ pub(crate) enum Fault {
     Says(u16, &'static str),
     /// The request is dated hours ago, or hours from now.
     Misdated,
+    /// The response describes an empty object, as that of `SeaweedFS` for a prefix.
+    Empty,
 }
 
 /// The next request whose method and target contain these texts gets the fault.
@@ -209,6 +213,13 @@ async fn respond(
             response.headers_mut().insert("retry-after", HeaderValue::from_static("1"));
             return Ok(response);
         }
+        Some(Fault::Empty) => {
+            let response = Response::builder()
+                .header("content-length", "0")
+                .header("etag", "\"0\"")
+                .header("last-modified", "Thu, 01 Jan 2026 00:00:00 GMT");
+            return Ok(response.body(Body::empty()).unwrap());
+        }
         Some(Fault::Misdated) => misdate(request.headers_mut()),
         Some(Fault::Altered | Fault::FailsAfterwards | Fault::Passes) | None => {}
     }
@@ -261,6 +272,11 @@ async fn as_compatible(
         }
         (Dialect::OtherRegion, _) if !signature.to_str().unwrap().contains("/eu-north-1/") => {
             return refusal(301, "");
+        }
+        (Dialect::RegionInBody, _) if !signature.to_str().unwrap().contains("/garage/") => {
+            let text =
+                "<Error><Code>AuthorizationHeaderMalformed</Code><Region>garage</Region></Error>";
+            return Ok(Response::builder().status(400).body(text.to_owned().into()).unwrap());
         }
         _ => {}
     }

@@ -117,3 +117,33 @@ async fn wrong_settings_of_automatic_backups_are_reported_before_the_first_one()
         node.stop().await;
     }
 }
+
+#[tokio::test]
+async fn a_refusal_of_head_has_the_cause_that_only_a_body_names() {
+    let server = Server::start_as(Dialect::RegionInBody).await;
+    let blob = || open(&server.address, "backups", SECRET).blob("db").unwrap();
+    blob().put("content".into()).await.unwrap();
+    assert_eq!(blob().info().await.unwrap().bytes, 7);
+    blob().metadata().await.unwrap();
+
+    let server = Server::start().await;
+    let blob = |secret| open(&server.address, "backups", secret).blob("db").unwrap();
+    let error = blob("wrong").exists().await.unwrap_err().to_string();
+    assert!(error.contains("rejected the credentials"), "{error}");
+    server.plan(&["HEAD", "GET"].map(|method| (method, "db", Fault::Says(400, "ExpiredToken"))));
+    let error = blob(SECRET).exists().await.unwrap_err().to_string();
+    assert!(error.contains("have expired"), "{error}");
+}
+
+#[tokio::test]
+async fn a_check_names_a_retention_that_forbids_overwriting() {
+    let server = Server::start().await;
+    let locked = ("PUT", "-conditional", Fault::Says(409, "ObjectLockedByBucketPolicy"));
+    server.plan(&[("PUT", "-conditional", Fault::Passes)]);
+    server.plan(&[locked; 500]);
+    let results = open(&server.address, "backups", SECRET).check().await;
+    assert!(
+        matches!(&results[3], (Operation::ConditionalWrite, Support::Failed(it)) if it.is_retained()),
+        "{results:?}"
+    );
+}

@@ -10,6 +10,7 @@
 
 use std::{
     fmt,
+    mem::discriminant,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -17,17 +18,24 @@ use std::{
 use bytes::Bytes;
 use object_store::{
     Attribute, Attributes, BackoffConfig,
-    Error::{AlreadyExists, NotImplemented, Precondition},
-    ObjectStore, ObjectStoreExt as _, PutMode, PutOptions, PutResult, RetryConfig,
+    Error::{AlreadyExists, NotImplemented, PermissionDenied, Precondition, Unauthenticated},
+    GetOptions, GetResult, ObjectStore, ObjectStoreExt as _, PutMode, PutOptions, PutResult,
+    RetryConfig,
     path::Path as Key,
 };
 use rq_sync::lock;
 
-use super::{explain::element, settings::Provider};
+use super::{explain::element, file_server::not_found, settings::Provider};
 use crate::{Error, OpenError, Step, timeout::bounded_request};
 
 /// How often one request is repeated after an adaptation: once for the region, once for checksums.
 const ADAPTATIONS_MAX: usize = 2;
+
+/// An upload of more bytes can outlast the `retry_timeout` of other requests on a slow link.
+const SMALL_UPLOAD_BYTES: usize = 128 << 10;
+
+/// How long stores accept a signed request. The library does not sign a request again for a retry.
+const SIGNATURE_LIFETIME: Duration = Duration::from_mins(15);
 
 /// Builds the library's client.
 pub(super) type Connector = Arc<
@@ -46,6 +54,17 @@ pub(super) enum Retries {
 }
 
 impl Retries {
+    /// The library counts `retry_timeout` from the start of the first attempt, so it would never
+    /// repeat a slow upload. The number of retries is the limit instead.
+    fn config_for_uploads(self) -> RetryConfig {
+        let default = RetryConfig { retry_timeout: SIGNATURE_LIFETIME, ..RetryConfig::default() };
+        match self {
+            Self::Interactive => default,
+            Self::For(_) => RetryConfig { max_retries: 200, ..default },
+            Self::Check => self.config(),
+        }
+    }
+
     fn config(self) -> RetryConfig {
         let (default, seconds) = (RetryConfig::default(), Duration::from_secs);
         match self {
@@ -92,16 +111,19 @@ pub(crate) struct Bucket {
     connect: Connector,
     retries: Retries,
     learned: Arc<Mutex<(Adaptations, Conditions)>>,
-    client: Arc<Mutex<Client>>,
+    client: ClientSlot,
+    /// The client for large uploads, which retries for longer.
+    upload_client: ClientSlot,
 }
+
+/// Empty until its first use, and after the store has rejected the credentials, which may have been rotated.
+type ClientSlot = Arc<Mutex<Option<Client>>>;
 
 #[derive(Clone)]
 struct Client {
     store: Arc<dyn ObjectStore>,
     /// What it was built with.
     adaptations: Adaptations,
-    /// Whether the store has rejected the client's credentials, which may have been rotated.
-    is_rejected: bool,
 }
 
 impl Bucket {
@@ -112,7 +134,7 @@ impl Bucket {
     ) -> Result<Self, OpenError> {
         let adaptations = Adaptations::default();
         let store = connect(&adaptations, retries.config()).map_err(OpenError::Client)?;
-        let client = Arc::new(Mutex::new(Client { store, adaptations, is_rejected: false }));
+        let client = Arc::new(Mutex::new(Some(Client { store, adaptations })));
         Ok(Self {
             provider,
             query: "".into(),
@@ -121,6 +143,7 @@ impl Bucket {
             retries,
             learned: Arc::default(),
             client,
+            upload_client: Arc::default(),
         })
     }
 
@@ -164,22 +187,72 @@ impl Bucket {
         &self,
         send: impl Fn(Arc<dyn ObjectStore>) -> Response,
     ) -> Result<T, Error> {
+        self.request_with(&self.client, self.retries.config(), send).await
+    }
+
+    /// Like [`Self::request`], for a request that sends this many bytes, or begins an upload in such parts.
+    pub(crate) async fn upload_request<T, Response: Future<Output = object_store::Result<T>>>(
+        &self,
+        bytes: usize,
+        send: impl Fn(Arc<dyn ObjectStore>) -> Response,
+    ) -> Result<T, Error> {
+        let (slot, retries) = if bytes <= SMALL_UPLOAD_BYTES || self.provider.is_file_server() {
+            (&self.client, self.retries.config())
+        } else {
+            (&self.upload_client, self.retries.config_for_uploads())
+        };
+        self.request_with(slot, retries, send).await
+    }
+
+    async fn request_with<T, Response: Future<Output = object_store::Result<T>>>(
+        &self,
+        slot: &ClientSlot,
+        retries: RetryConfig,
+        send: impl Fn(Arc<dyn ObjectStore>) -> Response,
+    ) -> Result<T, Error> {
         let mut adapted = 0;
         loop {
-            let Client { store, adaptations, .. } = self.client()?;
+            let Client { store, adaptations } = self.client(slot, &retries)?;
             match bounded_request(send(store)).await {
                 Err(error) if adapted < ADAPTATIONS_MAX && self.adapt(&error) != adaptations => {
                     adapted += 1;
                 }
                 Err(error) => {
                     let error = Error::from(error);
-                    lock(&self.client).is_rejected |=
-                        error.is_unauthorized() || error.to_string().contains("ExpiredToken");
+                    if error.is_unauthorized() || error.to_string().contains("ExpiredToken") {
+                        *lock(&self.client) = None;
+                        *lock(&self.upload_client) = None;
+                    }
                     return Err(error);
                 }
                 Ok(response) => return Ok(response),
             }
         }
+    }
+
+    /// Requests the size and the attributes of an object.
+    pub(crate) async fn head(&self, key: &Key) -> Result<GetResult, Error> {
+        let is_bucket = !self.provider.is_file_server();
+        let request =
+            self.request(|store| async move {
+                match store.get_opts(key, GetOptions::new().with_head(true)).await {
+                    // SeaweedFS presents a prefix as an empty object.
+                    Ok(found) if is_bucket && found.meta.size == 0 => {
+                        if is_prefix(&*store, key).await { Err(not_found(key)) } else { Ok(found) }
+                    }
+                    // The response to HEAD has no body. That of the same refusal of GET names the cause.
+                    Err(bare) if is_bucket && is_bare_refusal(&bare) => {
+                        match store.get(key).await {
+                            Err(explained) if discriminant(&explained) == discriminant(&bare) => {
+                                Err(explained)
+                            }
+                            _ => Err(bare),
+                        }
+                    }
+                    result => result,
+                }
+            });
+        Box::pin(request).await
     }
 
     /// Learns from an error, and returns all that is known.
@@ -197,17 +270,14 @@ impl Bucket {
         matches!(error, Error::Cloud(error) if demands_checksum(error) && self.adapt(error).needs_checksums)
     }
 
-    fn client(&self) -> object_store::Result<Client> {
+    fn client(&self, slot: &ClientSlot, retries: &RetryConfig) -> object_store::Result<Client> {
         let adaptations = lock(&self.learned).0.clone();
-        let mut client = lock(&self.client);
-        if client.adaptations != adaptations || client.is_rejected {
-            *client = Client {
-                store: (self.connect)(&adaptations, self.retries.config())?,
-                adaptations,
-                is_rejected: false,
-            };
+        let mut slot = lock(slot);
+        if let Some(client) = slot.as_ref().filter(|client| client.adaptations == adaptations) {
+            return Ok(client.clone());
         }
-        Ok(client.clone())
+        let store = (self.connect)(&adaptations, retries.clone())?;
+        Ok(slot.insert(Client { store, adaptations }).clone())
     }
 
     /// Describes the adaptations that concern uploads.
@@ -261,6 +331,10 @@ impl Bucket {
                         _ => return Ok(None),
                     }
                 }
+                // Azure and R2 refuse to replace a retained object with the status of a conflict.
+                Err(error) if options.mode != PutMode::Create && error.is_retained() => {
+                    return Err(error);
+                }
                 Err(Error::Cloud(AlreadyExists { .. } | Precondition { .. })) => return Ok(None),
                 Err(Error::Cloud(error)) if is_not_implemented(&error) => Conditions::Emulated,
                 Err(error) => return Err(error),
@@ -282,7 +356,7 @@ impl Bucket {
         content: &Bytes,
         options: &PutOptions,
     ) -> Result<PutResult, Error> {
-        let request = self.request(|store| async move {
+        let request = self.upload_request(content.len(), |store| async move {
             store.put_opts(key, content.clone().into(), options.clone()).await
         });
         self.while_sending(content.len(), request).await
@@ -310,6 +384,22 @@ impl fmt::Debug for Bucket {
 pub(super) fn is_region(text: &str) -> bool {
     !text.is_empty()
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+}
+
+/// Whether there are objects below a name. Without the permission to list, there are none.
+async fn is_prefix(store: &dyn ObjectStore, key: &Key) -> bool {
+    store.list_with_delimiter(Some(key)).await.is_ok_and(|listing| {
+        listing.objects.iter().any(|object| object.location != *key)
+            || listing.common_prefixes.iter().any(|prefix| prefix != key)
+    })
+}
+
+/// Whether the store has refused a request, and the error has only the status.
+fn is_bare_refusal(error: &object_store::Error) -> bool {
+    let text = error.to_string();
+    let is_refusal = matches!(error, PermissionDenied { .. } | Unauthenticated { .. })
+        || text.contains("400 Bad Request");
+    is_refusal && !text.contains("<Error>")
 }
 
 fn demands_checksum(error: &object_store::Error) -> bool {

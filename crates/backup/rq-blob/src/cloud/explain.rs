@@ -23,6 +23,8 @@ const RETAINED: &[&str] = &[
     "protected by object lock",
     "WORM protected",
 ];
+/// The error codes of S3 and Azure for an object that must be retrieved before it can be read.
+pub(crate) const COLD: &[&str] = &["InvalidObjectState", "BlobArchived", "BlobBeingRehydrated"];
 /// The error codes for a missing permission.
 pub(crate) const ACCESS_DENIED: &[&str] = &["AccessDenied", "AuthorizationPermissionMismatch"];
 
@@ -81,8 +83,8 @@ const KNOWN: &[(&[&str], &str)] = &[
     ),
     (&["InvalidStorageClass"], "the store has no such storage class; correct storage-class"),
     (
-        &["InvalidObjectState"],
-        "the object is in cold storage; retrieve it first, as with aws s3api restore-object",
+        COLD,
+        "the object is in cold storage; retrieve it first, as with aws s3api restore-object or az storage blob set-tier",
     ),
     (&["NotImplemented"], "the store does not support this request"),
     (

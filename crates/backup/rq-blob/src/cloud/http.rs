@@ -1,11 +1,12 @@
-//! The layer between the library and its HTTP client: limits the wait for a response, and makes permanent failures
-//! recognizable, so that they are not retried.
+//! The layer between the library and its HTTP client: limits the wait for a response and for its data, and
+//! tells the library which failures to retry.
 
 use std::{error::Error, io, time::Duration};
 
 use async_trait::async_trait;
+use futures_util::{StreamExt as _, stream};
 use http::{HeaderValue, Method, StatusCode, header::DATE};
-use http_body_util::BodyExt as _;
+use http_body_util::{BodyExt as _, StreamBody};
 use object_store::{
     ClientOptions,
     client::{
@@ -15,7 +16,8 @@ use object_store::{
 };
 
 use super::{
-    explain::{TLS_FAILURES, root_cause},
+    READ_TIMEOUT,
+    explain::{TLS_FAILURES, element, root_cause},
     listing,
 };
 use crate::{Step, progress::sending_time};
@@ -39,7 +41,7 @@ struct Layer(HttpClient);
 impl Layer {
     /// Sends a request, and advances the current step while the response arrives.
     async fn execute(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let response = self.0.execute(request).await?;
+        let response = self.0.execute(request).await?.map(with_read_timeout);
         // An error that the library retries is no progress.
         if !response.status().is_success() {
             return Ok(response);
@@ -62,13 +64,15 @@ impl HttpService for Layer {
         let is_head = request.method() == Method::HEAD;
         let is_listing = request.uri().query().is_some_and(listing::is_listing);
         let Ok(response) = tokio::time::timeout(timeout, self.execute(request)).await else {
-            let message = format!("no response within {} s", timeout.as_secs());
-            return Err(HttpError::new(HttpErrorKind::Timeout, io::Error::other(message)));
+            return Err(timed_out("response", timeout));
         };
         let response = response.map_err(|error| match is_tls_failure(&error) {
             true => HttpError::new(HttpErrorKind::Unknown, error),
             false => error,
         })?;
+        if response.status() == StatusCode::BAD_REQUEST && !is_head {
+            return with_timeout_status(response).await;
+        }
         if !is_listing || !response.status().is_success() {
             return Ok(with_error_body(response, is_head));
         }
@@ -76,6 +80,32 @@ impl HttpService for Layer {
         let page = String::from_utf8_lossy(&body.bytes().await?).into_owned();
         Ok(HttpResponse::from_parts(head, listing::without_invalid_names(page).into()))
     }
+}
+
+fn timed_out(missing: &str, timeout: Duration) -> HttpError {
+    let message = format!("no {missing} within {} s", timeout.as_secs());
+    HttpError::new(HttpErrorKind::Timeout, io::Error::other(message))
+}
+
+/// Makes a body fail once it has been silent for [`READ_TIMEOUT`].
+fn with_read_timeout(body: HttpResponseBody) -> HttpResponseBody {
+    let frames = stream::try_unfold(body, |mut body| async move {
+        let Ok(frame) = tokio::time::timeout(READ_TIMEOUT, body.frame()).await else {
+            return Err(timed_out("data", READ_TIMEOUT));
+        };
+        Ok(frame.transpose()?.map(|frame| (frame, body)))
+    });
+    HttpResponseBody::new(StreamBody::new(frames.fuse()))
+}
+
+/// S3 reports an upload that has paused with status 400. The library retries only status 408.
+async fn with_timeout_status(response: HttpResponse) -> Result<HttpResponse, HttpError> {
+    let (mut head, body) = response.into_parts();
+    let body = body.bytes().await?;
+    if element(&String::from_utf8_lossy(&body), "Code") == Some("RequestTimeout") {
+        head.status = StatusCode::REQUEST_TIMEOUT;
+    }
+    Ok(HttpResponse::from_parts(head, body.into()))
 }
 
 /// Google's reference requires a `Date` header. Signed requests to the other providers already have a date.
@@ -91,7 +121,7 @@ fn timeout_of(request: &HttpRequest) -> Duration {
     let is_block_list = request.uri().query().is_some_and(|query| query.contains("comp=blocklist"));
     // Copying an object, or assembling its parts, takes time in proportion to its size.
     if is_copy || is_block_list || request.method() == Method::POST {
-        return super::READ_TIMEOUT;
+        return READ_TIMEOUT;
     }
     RESPONSE_TIMEOUT + sending_time(request.body().content_length())
 }
@@ -119,4 +149,47 @@ fn with_error_body(response: HttpResponse, is_head: bool) -> HttpResponse {
     let mut response = HttpResponse::new(format!("<Error>{body}</Error>").into());
     *response.status_mut() = StatusCode::BAD_REQUEST;
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use object_store::ClientConfigKey;
+    use tokio::time::sleep;
+
+    use super::*;
+
+    /// Takes ten minutes to receive a request. Its response has ten bytes, with this pause before each.
+    #[derive(Debug)]
+    struct SlowStore(Duration);
+
+    #[async_trait]
+    impl HttpService for SlowStore {
+        async fn call(&self, _: HttpRequest) -> Result<HttpResponse, HttpError> {
+            sleep(2 * READ_TIMEOUT).await;
+            let pause = self.0;
+            let frames = stream::iter(0..10).then(move |_| async move {
+                sleep(pause).await;
+                HttpResponseBody::from(Bytes::from_static(b"x")).frame().await.unwrap()
+            });
+            Ok(HttpResponse::new(HttpResponseBody::new(StreamBody::new(frames))))
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn silence_ends_a_transfer_but_its_length_does_not() {
+        let options = crate::cloud::client_options(None, None).unwrap();
+        for key in [ClientConfigKey::Timeout, ClientConfigKey::ReadTimeout] {
+            assert_eq!(options.get_config_value(&key), None);
+        }
+
+        let transfer = async |pause| {
+            let part = HttpRequest::new(vec![0_u8; 16 << 20].into());
+            let layer = Layer(HttpClient::new(SlowStore(pause)));
+            layer.call(part).await.unwrap().into_body().bytes().await
+        };
+        assert_eq!(transfer(READ_TIMEOUT / 2).await.unwrap().len(), 10);
+        let error = transfer(2 * READ_TIMEOUT).await.unwrap_err();
+        assert!(error.to_string().contains("no data within 300 s"), "{error}");
+    }
 }

@@ -7,6 +7,7 @@ mod aws_files;
 mod aws_process;
 mod azure;
 mod bucket;
+mod download;
 pub(crate) mod explain;
 mod file_server;
 mod file_upload;
@@ -30,12 +31,13 @@ use self::{
 };
 pub(crate) use self::{
     bucket::{Bucket, Conditions},
+    download::Download,
     file_server::failure,
     file_upload::BUFFERED_BYTES,
 };
 use crate::OpenError;
 
-/// How long a request may go without receiving data. There is no limit for a whole request, because a part can take
+/// How long a response may go without data. There is no limit for a whole request, because a part can take
 /// minutes on a slow link.
 const READ_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -128,10 +130,10 @@ fn client_options(
 ) -> Result<ClientOptions, OpenError> {
     // The library uses the process-wide TLS provider. This fails harmlessly if one is already installed.
     drop(rustls::crypto::aws_lc_rs::default_provider().install_default());
+    // The client's own read timeout would include the sending of a request, so `http` has the timeouts.
     let options = ClientOptions::new()
         .with_allow_http(endpoint.is_some_and(|url| url.starts_with("http://")))
-        .with_timeout_disabled()
-        .with_read_timeout(READ_TIMEOUT);
+        .with_timeout_disabled();
     let Some(path) = ca_file else { return Ok(options) };
     let invalid = |problem: &str| OpenError::Setting(format!("the CA file {path}: {problem}"));
     let text = fs::read(path).map_err(|error| invalid(&error.to_string()))?;
