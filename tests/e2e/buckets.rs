@@ -303,3 +303,61 @@ fn a_rejected_key_is_reported_at_the_start_and_a_rotated_key_is_read_again() {
     fs::write(desk.path("key"), SECRET).unwrap();
     assert_eq!(node.post("/db/execute?archived=30s", r#"["CREATE TABLE t(a)"]"#).status, 200);
 }
+
+#[test]
+fn a_cold_backup_stops_only_the_restore_that_needs_it() {
+    let runtime = Runtime::new().unwrap();
+    let server = runtime.block_on(Server::start());
+    let node = Node::start();
+    node.execute(r#"["CREATE TABLE t(a)"]"#);
+    let run = |line: &str, expected: i32, text: &str| {
+        let (code, output) = rqctl(&node, &server, SECRET, &Vec::from_iter(line.split(' ')));
+        assert!(code == expected && output.contains(text), "{line}: {code}: {output}");
+    };
+    let backup_names = || {
+        let entries = fs::read_dir(server.object("prod")).unwrap();
+        let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        let mut names: Vec<&'static str> = names
+            .filter_map(|name| Some(&*name.strip_suffix(".manifest.json")?.to_owned().leak()))
+            .collect();
+        names.sort_unstable();
+        names
+    };
+
+    for refusal in [Fault::Says(403, "InvalidObjectState"), Fault::Says(409, "BlobArchived")] {
+        for _ in 0..2 {
+            node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
+            run("backup create s3://backups/prod/", 0, "");
+        }
+        let [.., older, newest] = backup_names()[..] else { panic!("two backups were made") };
+        server.plan(&[("GET", older, refusal); 100]);
+        run("restore plan s3://backups/prod/", 0, newest);
+        run("backup list s3://backups/prod/", 0, "cold storage");
+        run("backup verify s3://backups/prod/", 0, newest);
+        run("backup create s3://backups/prod/ --max-age 1h", 0, "");
+        run("backup prune s3://backups/prod/ --keep-last 1 --yes --quiet", 0, "cold storage");
+        assert_eq!(backup_names(), [older, newest]);
+        run(&format!("restore plan s3://backups/prod/{older}"), 11, "restore-object");
+
+        server.clear_faults();
+        server.plan(&[("GET", newest, refusal); 100]);
+        run("restore plan s3://backups/prod/", 11, "restore-object");
+        server.clear_faults();
+    }
+}
+
+#[test]
+fn a_prefix_that_looks_like_an_empty_object_is_no_backup() {
+    let runtime = Runtime::new().unwrap();
+    let server = runtime.block_on(Server::start());
+    let archive = json!({
+        "url": "s3://backups/prod", "endpoint": server.address, "region": "eu-west-1",
+        "access_key_id": KEY_ID, "secret_access_key": SECRET,
+    });
+    let node = Node::builder().flags(["-archive", &archive.to_string()]).start();
+    node.post("/db/execute?archived=60s", r#"["CREATE TABLE t(a)"]"#.to_owned());
+
+    server.plan(&[("HEAD", "/backups/prod", Fault::Empty); 20]);
+    let (code, output) = rqctl(&node, &server, SECRET, &["restore", "plan", "s3://backups/prod"]);
+    assert!(code == 0 && output.contains("--at tx"), "{code}: {output}");
+}

@@ -46,7 +46,7 @@ pub enum Error {
     /// The archive has no restore point for the requested time, index or txid.
     #[error("{0}")]
     NoPoint(String),
-    /// The restore points around the requested time were dated by a wrong clock.
+    /// The restore points around the requested time, or all files, were dated by a wrong clock.
     #[error("{0}")]
     Misdated(String),
     /// The requested restore point was lost to missing or damaged files.

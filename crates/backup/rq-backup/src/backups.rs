@@ -1,6 +1,7 @@
 //! Makes a backup at an interval, if this node is the leader and the database has changed.
 
 mod protection;
+mod pruning;
 
 use std::{
     convert::Infallible,
@@ -27,7 +28,6 @@ use crate::{
     destination::{Origin, Target},
     error::Error,
     foreign::{ForeignBackup, ForeignBackups, RestoreSource},
-    keep::{Keep, RetentionCandidate},
     name,
     stop::{Stop, stopped, unless_stopped},
 };
@@ -127,6 +127,8 @@ struct BackupHistory {
     inaccessible: Option<(Timestamp, String)>,
     /// Whether that check has ended with a success.
     is_access_verified: bool,
+    /// Why the last pruning has kept backups that the rules would delete.
+    pruning_error: Option<String>,
 }
 
 /// A temporary copy of the database, and its directory.
@@ -183,6 +185,9 @@ pub struct Status {
     /// Why the check of the store fails, until it has succeeded once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access_error: Option<String>,
+    /// Which clock keeps old backups from being deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pruning_error: Option<String>,
     /// The last backup of another cluster at the destination, unless the database was restored with its data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub foreign: Option<ForeignBackup>,
@@ -265,6 +270,7 @@ impl<D: Database> Backups<D> {
                 // An earlier failure must not reappear when this node leads again.
                 self.progress.set_failing(false);
                 self.state().failure = None;
+                self.state().pruning_error = None;
                 continue;
             }
             let outcome = self.progress.begin().scope(self.round(&mut stop)).await;
@@ -513,48 +519,6 @@ impl<D: Database> Backups<D> {
         state.last = LastBackup { index, made: Some(made), took: began.elapsed().into(), verified };
     }
 
-    /// Deletes backups that no rule keeps, but never the one just `stored`, which a slow clock may have dated before
-    /// others. A failure does no harm: the next call deletes more.
-    async fn prune(&self, keep: Keep, stored: &str, stop: &mut Stop) -> Result<(), Error> {
-        let store = &self.config.store;
-        let pruned = unless_stopped(stop, async {
-            let files = store.entries().await?;
-            let pinned: Vec<_> =
-                files.iter().filter_map(|file| file.name.strip_suffix(crate::PIN_SUFFIX)).collect();
-            let names = store.stamped().await?;
-            let dated = names.iter().filter_map(|name| {
-                Some((
-                    name,
-                    RetentionCandidate { time: name::time(name)?, series: (), is_complete: true },
-                ))
-            });
-            let (names, backups): (Vec<_>, Vec<_>) = dated.unzip();
-
-            // A backup that a fast clock has dated must not make all earlier ones look old.
-            let written = files.iter().find(|file| file.name == name::split(stored).1);
-            let now = self.database.now();
-            let now = written.map_or(now, |file| file.modified.min(now));
-
-            for (name, reasons) in names.into_iter().zip(keep.reasons(&backups, now)) {
-                if reasons.is_empty() && name != stored && !pinned.contains(&name::split(name).1) {
-                    store.blob(name)?.delete().await?;
-                }
-            }
-            Ok(())
-        });
-        match pruned.await {
-            Err(Error::Stopped) => Err(Error::Stopped),
-            Err(error) => {
-                tracing::warn!(
-                    component = "uploader",
-                    "failed to delete old backups at {store}: {error}"
-                );
-                Ok(())
-            }
-            Ok(()) => Ok(()),
-        }
-    }
-
     /// The backup status of this process.
     pub fn status(&self) -> Status {
         let state = self.state();
@@ -563,6 +527,7 @@ impl<D: Database> Backups<D> {
         let access_verified = state.is_access_verified;
         let stored_as = state.other_name.clone();
         let access_error = state.inaccessible.clone().map(|(_, reason)| reason);
+        let pruning_error = state.pruning_error.clone();
         drop(state);
         // After a change of leader, this node's last error is no longer relevant.
         let (failed, reason) = failure.filter(|_| self.database.is_leader()).unzip();
@@ -582,6 +547,7 @@ impl<D: Database> Backups<D> {
             stalled_seconds,
             access_verified,
             access_error,
+            pruning_error,
             foreign: self
                 .foreign
                 .current()

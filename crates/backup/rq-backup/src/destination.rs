@@ -293,9 +293,8 @@ impl Destination {
 
     /// When a backup was taken, if it has an intact manifest.
     pub(crate) async fn manifest_time(&self, name: &str) -> Result<Option<Timestamp>, Error> {
-        let Some(file) = self.blob(&format!("{name}{MANIFEST_SUFFIX}"))?.get().await? else {
-            return Ok(None);
-        };
+        let blob = self.blob(&format!("{name}{MANIFEST_SUFFIX}"))?;
+        let Some(file) = missing_if_cold(blob.get().await)? else { return Ok(None) };
         let manifest: ManifestFacts = serde_json::from_slice(&file.content).unwrap_or_default();
         Ok(manifest.time.parse().ok())
     }
@@ -321,7 +320,7 @@ impl Destination {
             let manifest_name = format!("{name}{MANIFEST_SUFFIX}");
             let mut manifest = ManifestFacts::default();
             if names.contains(&manifest_name)
-                && let Some(version) = self.blob(&manifest_name)?.get().await?
+                && let Some(version) = missing_if_cold(self.blob(&manifest_name)?.get().await)?
             {
                 // As in `rqctl`, a damaged manifest counts as missing.
                 manifest = serde_json::from_slice(&version.content).unwrap_or_default();
@@ -347,6 +346,16 @@ impl Destination {
             );
         }
         Ok(names.pop())
+    }
+}
+
+/// Treats a small file in cold storage as missing, so that it stops no later backup or restore.
+pub(crate) fn missing_if_cold<T>(
+    read: Result<Option<T>, rq_blob::Error>,
+) -> Result<Option<T>, rq_blob::Error> {
+    match read {
+        Err(error) if error.is_cold() => Ok(None),
+        other => other,
     }
 }
 

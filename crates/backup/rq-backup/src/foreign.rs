@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use crate::{
     backups::Database,
     config::BackupConfig,
-    destination::{Destination, Origin},
+    destination::{Destination, Origin, missing_if_cold},
     error::Error,
     name,
     newest::preserved_name,
@@ -92,7 +92,7 @@ impl PreservationRecord {
     /// Reads the record; `None` if it is missing or damaged.
     async fn read(store: &Destination) -> Result<Option<Self>, Error> {
         let blob = Self::blob(store)?;
-        let version = missing_if_denied(blob.get().await)?;
+        let version = missing_if_cold(missing_if_denied(blob.get().await))?;
         Ok(version.and_then(|version| serde_json::from_slice(&version.content).ok()))
     }
 

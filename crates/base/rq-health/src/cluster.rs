@@ -460,6 +460,7 @@ fn service_errors(status: &Status) -> Vec<Impairment> {
     // A leader reports the same cause as the failure of its work.
     let archive_access = access_error(&archive.other).filter(|_| archive.error.is_none());
     let backup_access = access_error(&backups.other).filter(|_| backups.last_error.is_none());
+    let pruning = backups.other.get("pruning_error").and_then(Value::as_str).map(str::to_owned);
     let errors = [
         (StoreFailing, ARCHIVE_INACCESSIBLE, archive_access),
         (StoreFailing, BACKUPS_INACCESSIBLE, backup_access),
@@ -474,6 +475,7 @@ fn service_errors(status: &Status) -> Vec<Impairment> {
             went_back,
         ),
         (StoreFailing, BACKUP_FAILED, backups.last_error),
+        (StoreFailing, "old automatic backups are not deleted", pruning),
         // An archive of another cluster is reported with a comparison instead.
         (StoreFailing, ARCHIVING_FAILS, archive.error.filter(|_| !is_foreign)),
         (StoreFailing, "archive snapshots are failing", archive.snapshot_error),

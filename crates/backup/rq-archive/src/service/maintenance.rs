@@ -116,6 +116,11 @@ fn check_and_prune(
         return Ok(None);
     }
     let (expired, now) = catalog.expired_by_store(keep, Timestamp::now())?;
+    if now == Timestamp::UNIX_EPOCH {
+        let reason = "the store's clock gives files no time, so none expires; \
+                      let the server report modification times";
+        return Err(Error::Misdated(reason.to_owned()));
+    }
     shared.archive.remove(&expired)?;
     if !expired.is_empty() {
         catalog.exclude(expired.into_iter().map(|file| (file.name, "pruned".to_owned())));

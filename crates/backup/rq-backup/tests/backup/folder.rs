@@ -176,6 +176,30 @@ async fn a_clock_that_is_far_ahead_prunes_no_recent_backup() {
     assert_eq!(names(folder.path()).iter().filter(|name| name.ends_with("_db.gz")).count(), 2);
 }
 
+#[tokio::test]
+async fn a_slow_clock_of_the_store_stops_only_the_rule_by_age_and_is_reported() {
+    const CENTURY_SECONDS: i64 = 100 * 365 * 86_400;
+    for (rule, kept, is_reported) in
+        [(r#""keep": 2"#, 2, false), (r#""keep_within": "1h""#, 4, true)]
+    {
+        let folder = tempfile::tempdir().unwrap();
+        let data = MockDatabase::at(0);
+        let node =
+            Node::start(&config(folder.path(), &format!(r#", "timestamp": true, {rule}"#)), &data);
+        for change in 1..=4_u8 {
+            data.seconds.store(CENTURY_SECONDS + i64::from(change) * 86_400, SeqCst);
+            data.change.store(change.into(), SeqCst);
+            node.until(|counts| counts.num_uploads_ok == u64::from(change)).await;
+            node.wait_idle().await;
+        }
+        let error = node.backups.status().pruning_error;
+        assert_eq!(error.is_some_and(|error| error.contains("clock")), is_reported, "{rule}");
+        node.stop().await;
+        let names = names(folder.path());
+        assert_eq!(names.iter().filter(|name| name.ends_with("_db.gz")).count(), kept, "{rule}");
+    }
+}
+
 /// Stores a backup as the leader of `cluster`.
 async fn back_up_as(folder: &Path, cluster: &str, change: u64) {
     let node = Node::start(&config(folder, ""), &MockDatabase::of_cluster(cluster, change));

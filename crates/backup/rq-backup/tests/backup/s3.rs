@@ -388,3 +388,27 @@ async fn a_backup_that_fails_verification_leaves_its_predecessor() {
     assert_restores(&server, "", 9).await;
     assert!(!server.object("daily/db.previous").exists());
 }
+
+#[tokio::test]
+async fn a_cold_manifest_stops_no_automatic_backup_pruning_or_restore() {
+    let server = Server::start().await;
+    fs::create_dir(server.object("daily")).unwrap();
+    for name in ["daily/20200101000000_db", "daily/20200101000000_db.manifest.json"] {
+        fs::write(server.object(name), "cold").unwrap();
+    }
+    server.plan(&[("GET", "daily/2020", Fault::Says(409, "BlobArchived")); 100]);
+    let stamped = r#", "timestamp": true"#;
+    let data = MockDatabase::at(1);
+    let node = Node::start(&config(&server, stamped), &data);
+    node.until(|counts| counts.num_uploads_ok == 1).await;
+    node.stop().await;
+    let folder = tempfile::tempdir().unwrap();
+    fetch(&server, stamped, &folder.path().join("restored")).await.unwrap();
+
+    data.change.store(2, SeqCst);
+    let node = Node::start(&config(&server, r#", "timestamp": true, "keep": 1"#), &data);
+    node.until(|counts| counts.num_uploads_ok == 1).await;
+    node.wait_idle().await;
+    node.stop().await;
+    assert!(!server.object("daily/20200101000000_db").exists());
+}

@@ -52,7 +52,7 @@ pub(crate) fn failure(location: &impl fmt::Display, error: &Error) -> Failure {
             "; to name a prefix, end it with /"
         };
         (Exit::NotFound, format!("no such object or bucket{advice}"))
-    } else if error.is_retained() {
+    } else if error.is_retained() || error.is_cold() {
         (Exit::Refused, error.to_string())
     } else if error.is_unauthorized() {
         (

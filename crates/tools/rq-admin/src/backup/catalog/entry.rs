@@ -65,17 +65,23 @@ pub(crate) struct ManifestProblem {
     pub(crate) reason: String,
     /// Whether the file has no manifest at all.
     pub(super) is_missing: bool,
+    /// Whether the manifest must be retrieved from cold storage before it can be read.
+    pub(super) is_cold: bool,
     /// The manifest, if it is intact but the file has another size.
     pub(super) mismatched: Option<Box<Manifest>>,
 }
 
 impl ManifestProblem {
     pub(crate) fn none(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), is_missing: false, mismatched: None }
+        Self { reason: reason.into(), is_missing: false, is_cold: false, mismatched: None }
     }
 
     pub(super) fn missing() -> Self {
         Self { is_missing: true, ..Self::none("no manifest") }
+    }
+
+    pub(super) fn cold() -> Self {
+        Self { is_cold: true, ..Self::none("its manifest is in cold storage") }
     }
 
     /// Whether the problem proves that the backup is damaged.
@@ -92,7 +98,20 @@ impl BackupFile {
 
     /// The best available estimate of when the backup was taken.
     pub(crate) fn time(&self) -> Timestamp {
-        self.manifest.as_ref().map_or(self.estimated_time.0, |manifest| manifest.time)
+        let estimate = self.estimated_time.0;
+        match &self.manifest {
+            Ok(manifest) => manifest.time,
+            // The manifests of the other backups have whole seconds.
+            Err(problem) if problem.is_cold => {
+                Timestamp::from_second(estimate.as_second()).unwrap_or(estimate)
+            }
+            Err(_) => estimate,
+        }
+    }
+
+    /// Whether the manifest is in cold storage.
+    pub(crate) fn is_cold(&self) -> bool {
+        self.manifest.as_ref().is_err_and(|problem| problem.is_cold)
     }
 
     /// Where [`Self::time`] comes from.
@@ -160,6 +179,9 @@ impl BackupFile {
 
     /// Warns of what the content of the backup does not show: exclusions, or its node's report of damage.
     pub(crate) fn warn_about_origin(&self) {
+        if self.is_cold() {
+            warn(&format!("{} is used without its manifest, which is in cold storage", self.path));
+        }
         let Ok(manifest) = &self.manifest else { return };
         if !manifest.excluded.is_empty() {
             warn(&format!("{} is a partial backup, {}", self.path, manifest.excluded));
@@ -187,6 +209,7 @@ impl BackupFile {
         let is_sql = Path::new(plain_name(self.name())).extension().is_some_and(|it| it == "sql");
         is_sql
             && self.manifest.is_err()
+            && !self.is_cold()
             && self.damage().is_none()
             && time_in_name(self.name()).is_none()
     }

@@ -17,7 +17,7 @@ use super::{
     entry::{BackupFile, ManifestProblem},
     links,
     manifest::Manifest,
-    storage::{Directory, File},
+    storage::{Directory, File, read_failure},
     time::now,
     verified,
 };
@@ -92,8 +92,12 @@ async fn read_manifest(
     file: &File,
     bytes: u64,
 ) -> Result<Result<Manifest, ManifestProblem>, Failure> {
-    let Some(text) = file.with_suffix(SUFFIX)?.read().await? else {
-        return Ok(Err(ManifestProblem::missing()));
+    let stored = file.with_suffix(SUFFIX)?;
+    let text = match stored.try_read().await {
+        Ok(Some(text)) => text,
+        Ok(None) => return Ok(Err(ManifestProblem::missing())),
+        Err(error) if error.is_cold() => return Ok(Err(ManifestProblem::cold())),
+        Err(error) => return Err(read_failure(&stored, &error)),
     };
     let mut manifest = Manifest::read(&text);
     if let Ok(old) = &mut manifest
@@ -107,7 +111,10 @@ async fn read_manifest(
         told if told == bytes => Ok(manifest),
         told => {
             let reason = format!("damaged: it has {bytes} bytes, but its manifest says {told}");
-            Err(ManifestProblem { reason, is_missing: false, mismatched: Some(Box::new(manifest)) })
+            Err(ManifestProblem {
+                mismatched: Some(Box::new(manifest)),
+                ..ManifestProblem::none(reason)
+            })
         }
     }))
 }

@@ -37,7 +37,7 @@ pub(crate) use self::{
     listing::{SUFFIX, inventory, list, list_beside},
     manifest::{Compression, Exclusions, Manifest},
     neighbors::{refuse_ignored_wal, warn_about_files_after_point, warn_about_later_files},
-    newest::{admit, hidden_by},
+    newest::{admit, check_cold, hidden_by},
     preservation::preserve_replaced,
     storage::{Directory, File, is_directory, may_be_archive, replace, unreadable},
     time::{age, name_by_time, time_in_name, whole_seconds},
@@ -240,6 +240,7 @@ async fn choose(
         return Err(Failure::new(Exit::Invalid, message));
     }
     if let Some(newest) = newest {
+        check_cold(&copies, newest.estimated_time.0)?;
         newest::check_newest(path, newest, &copies)?;
         if purpose == Purpose::Restore {
             doubts::refuse_undated_choice(newest, &all)?;

@@ -1,5 +1,6 @@
 //! Guards against backups that would hide the real data, by the rule of [`NewestBackup`].
 
+use jiff::Timestamp;
 use rq_backup::{NewestBackup, OtherBackup, split_preserved_name};
 use rq_terminal::failure::{Exit, Failure};
 
@@ -82,6 +83,24 @@ pub(super) fn check_newest(
         )),
         _ => message.push_str(&format!("\n{}", how_to_accept(directory))),
     }
+    Err(Failure::new(Exit::Refused, message))
+}
+
+/// Checks that a choice from `time` skips no backup whose manifest is in cold storage. Without its
+/// manifest, such a backup has only the time of its name or file.
+///
+/// # Errors
+/// Such a backup is not older than `time`.
+pub(crate) fn check_cold(backups: &[BackupFile], time: Timestamp) -> Result<(), Failure> {
+    let is_needed = |backup: &&BackupFile| {
+        backup.is_cold() && !backup.is_in_future() && backup.estimated_time.0 >= time
+    };
+    let Some(cold) = backups.iter().rfind(is_needed) else { return Ok(()) };
+    let message = format!(
+        "{} may be the backup to use, but its manifest is in cold storage. Retrieve both first, as \
+         with aws s3api restore-object or az storage blob set-tier; or name another file",
+        cold.path
+    );
     Err(Failure::new(Exit::Refused, message))
 }
 

@@ -80,6 +80,11 @@ impl File {
     /// # Errors
     /// The file cannot be read.
     pub(crate) async fn read(&self) -> Result<Option<Vec<u8>>, Failure> {
+        self.try_read().await.map_err(|error| read_failure(self, &error))
+    }
+
+    /// Like [`Self::read`], with the store's own error.
+    pub(super) async fn try_read(&self) -> Result<Option<Vec<u8>>, Error> {
         let read = async {
             let (mut chunks, mut content) = (self.0.stream().await?, Vec::new());
             while content.len() < SMALL_BYTES_MAX
@@ -91,7 +96,7 @@ impl File {
         };
         match read.await {
             Err(error) if error.is_missing() => Ok(None),
-            result => result.map(Some).map_err(|error| read_failure(self, &error)),
+            result => result.map(Some),
         }
     }
 
@@ -232,7 +237,7 @@ fn timestamp(time: SystemTime) -> Timestamp {
     time.try_into().unwrap_or(Timestamp::UNIX_EPOCH)
 }
 
-fn read_failure(location: &impl fmt::Display, error: &Error) -> Failure {
+pub(super) fn read_failure(location: &impl fmt::Display, error: &Error) -> Failure {
     match error {
         Error::File { source, .. } => unreadable(location, source),
         Error::NotAFile(_) => Failure::new(Exit::Usage, error.to_string()),

@@ -98,6 +98,9 @@ pub(crate) async fn choose(
         }
     }
     let plan = plan?;
+    if !prefers_archive {
+        check_cold_backups(source, at.unwrap_or_default(), plan.point.time).await?;
+    }
     let chosen = plan.clone();
     let checking = with(&catalog, move |catalog| match at {
         None => catalog.restore_objection(&chosen),
@@ -120,6 +123,23 @@ pub(crate) async fn choose(
     plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
     let falls_short = shortfall.inspect(|warning| rq_terminal::terminal::warn(warning)).is_some();
     Ok(Some(ChosenPoint { url: url.to_owned(), catalog, plan, falls_short }))
+}
+
+/// Checks that a restore point from `time` does not take the place of a later backup in cold storage.
+async fn check_cold_backups(
+    source: &Location,
+    at: At,
+    time: jiff::Timestamp,
+) -> Result<(), Failure> {
+    let limit = match at {
+        At::Latest => jiff::Timestamp::MAX,
+        At::Time(limit) => limit,
+        At::Index(_) | At::Txid(_) => return Ok(()),
+    };
+    let listed = async { catalog::list(&catalog::Directory::of(source)?).await };
+    let mut backups = Box::pin(listed).await.unwrap_or_default();
+    backups.retain(|backup| backup.time() <= limit);
+    catalog::check_cold(&backups, time)
 }
 
 impl ChosenPoint {

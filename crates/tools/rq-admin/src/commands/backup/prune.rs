@@ -48,6 +48,13 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
             terminal::warn(&warning);
         }
     }
+    let cold = copies.iter().filter(|backup| backup.is_cold()).count();
+    if cold > 0 {
+        terminal::warn(&format!(
+            "keeping {} whose manifest is in cold storage; let a lifecycle rule expire such files, or retrieve the manifests",
+            crate::counted(cold, "backup")
+        ));
+    }
     let decisions = apply_rules(copies, rules, catalog::now());
     if !context.global.dry_run {
         remove_partial_files(&args.place);
