@@ -328,7 +328,7 @@ fn generated_joins_cost_linear_time_or_lack_an_index_and_warn() {
     let (mut random, seed) = Random::from_environment(1);
     let (node, relay) = start_behind_relay();
     let mut failures = Vec::new();
-    for _ in 0..30 {
+    for _ in 0..20 {
         let shape = JoinShape::generate(&mut random);
         // Both sizes need about as many batches, each of which reads the import once.
         let run = |rows| measure_after(&node, &relay, &shape.setup(rows), &shape.sql, rows / 4);

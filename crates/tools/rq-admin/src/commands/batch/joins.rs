@@ -40,8 +40,11 @@ async fn compare_plans(
     };
     let for_each_row = repeated_work(&explain(&queries.matches_for_each_row()).await?);
     let in_table = explain(&queries.matches_by_join("1")).await?;
-    if repeated_work(&in_table) >= for_each_row || is_small(connection, queries, from).await? {
+    if for_each_row == 0 || is_small(connection, queries, from).await? {
         return Ok(Joins::default());
+    }
+    if repeated_work(&in_table) >= for_each_row {
+        return Ok(Joins { lacks_index: joins_two_scans(queries, &in_table), ..Joins::default() });
     }
 
     // The other statements run once for each batch, so they must not read the whole target.
@@ -55,13 +58,26 @@ async fn compare_plans(
     let is_write_cheaper = repeated_work(&by_join) < repeated_work(&by_keys)
         && target_steps(queries, &by_join).all(|step| is_indexed(step) && has_equality(step));
 
-    Ok(Joins { in_table: true, in_range: is_range_cheaper, in_write: is_write_cheaper })
+    Ok(Joins {
+        in_table: true,
+        in_range: is_range_cheaper,
+        in_write: is_write_cheaper,
+        lacks_index: false,
+    })
 }
 
-/// Whether a job, whose write has the plan `write`, keeps a scan that the single statement avoids.
-pub(super) fn is_slower_than_statement(queries: &Queries, write: &[PlanStep]) -> bool {
-    let Joins { in_table, in_range, in_write } = queries.joins;
-    in_table && (!in_range || (!in_write && repeated_work(write) > 0))
+/// Whether a job, whose write has the plan `write`, still scans the `FROM` clause for each row.
+pub(super) fn scans_for_each_row(queries: &Queries, write: &[PlanStep]) -> bool {
+    let Joins { in_table, in_range, in_write, lacks_index } = queries.joins;
+    lacks_index || (in_table && (!in_range || (!in_write && repeated_work(write) > 0)))
+}
+
+/// Whether the join in a plan consists of a scan of the target and one other scan.
+fn joins_two_scans(queries: &Queries, plan: &[PlanStep]) -> bool {
+    target_steps(queries, plan).any(|target| {
+        let loops = plan.iter().filter(|step| step.parent == target.parent && is_loop(step));
+        loops.map(|step| step.detail.starts_with("SCAN ")).eq([true, true])
+    })
 }
 
 async fn read_plan(

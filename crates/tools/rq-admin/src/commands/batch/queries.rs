@@ -44,6 +44,8 @@ pub(super) struct Joins {
     pub(super) in_range: bool,
     /// The write of a batch.
     pub(super) in_write: bool,
+    /// Whether SQLite has no index for either order, so that the single statement is quadratic too.
+    pub(super) lacks_index: bool,
 }
 
 /// The columns in whose order a job visits the rows.

@@ -83,7 +83,7 @@ pub(super) async fn warnings(
             warnings.push(scan.warning);
         }
     }
-    if warnings.is_empty() && joins::is_slower_than_statement(queries, &steps) {
+    if warnings.is_empty() && joins::scans_for_each_row(queries, &steps) {
         let scan = scan_for_each_row(&queries.statement.table);
         let [count] = connection.read([&scan.count_query()], QUERY_TIMEOUT).await?;
         if integer(&count)? == LARGE_TABLE_ROWS {
