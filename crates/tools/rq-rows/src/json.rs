@@ -1,6 +1,6 @@
 //! Reads one JSON object as a row: a line of NDJSON, or an element of a list.
 
-use std::fmt;
+use std::{borrow::Cow, collections::HashSet, fmt, sync::Arc};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rq_sql::Value;
@@ -10,10 +10,15 @@ use serde::{
 };
 use serde_json::value::RawValue;
 
-use crate::{Row, exact, number};
+use crate::{Row, exact, number, reader::USUAL_VALUES};
 
 /// An object whose names may occur twice, and whose numbers are as they were written.
-struct Object<'a>(Vec<(String, &'a RawValue)>);
+struct Object<'a>(Vec<(Name<'a>, &'a RawValue)>);
+
+/// A name, which is copied only if it has escapes.
+#[derive(Deserialize)]
+#[serde(transparent)]
+struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for Object<'a> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -27,7 +32,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for Object<'a> {
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut pairs = Vec::new();
+                let mut pairs = Vec::with_capacity(USUAL_VALUES);
                 while let Some(pair) = map.next_entry()? {
                     pairs.push(pair);
                 }
@@ -39,8 +44,8 @@ impl<'de: 'a, 'a> Deserialize<'de> for Object<'a> {
     }
 }
 
-/// Reads the names and values of a row from its text.
-pub(crate) fn parse(row: &mut Row) -> Result<(), String> {
+/// Reads the names and values of a row from its text. `last_names` are those of the previous row, and get this row's.
+pub(crate) fn parse(row: &mut Row, last_names: &mut Arc<[String]>) -> Result<(), String> {
     let line = row.text.as_str();
     let Object(pairs) = serde_json::from_str(line).map_err(|error| {
         let text = error.to_string();
@@ -58,20 +63,26 @@ pub(crate) fn parse(row: &mut Row) -> Result<(), String> {
         let reason = text.rsplit_once(" at line ").map_or(text.as_str(), |(reason, _)| reason);
         format!("character {}: {reason}{advice}", error.column())
     })?;
-    let mut names: Vec<String> = Vec::with_capacity(pairs.len());
-    let mut values = Vec::with_capacity(pairs.len());
-    for (name, raw) in pairs {
-        if names.contains(&name) {
+
+    // Most rows have the names of the previous one, which are known to be distinct.
+    let names = || pairs.iter().map(|(Name(name), _)| &**name);
+    if !names().eq(last_names.iter().map(String::as_str)) {
+        let mut seen = HashSet::with_capacity(pairs.len());
+        if let Some(name) = names().find(|name| !seen.insert(*name)) {
             return Err(format!("{name:?} has two values"));
         }
+        *last_names = names().map(str::to_owned).collect();
+    }
+
+    let mut values = Vec::with_capacity(pairs.len());
+    for (Name(name), raw) in pairs {
         let value = value(raw.get()).map_err(|reason| format!("{name:?}: {reason}"))?;
         if matches!(value, Value::Real(_)) && number::is_rounded(raw.get()) {
             row.rounded.push((values.len(), raw.get().to_owned()));
         }
         values.push(value);
-        names.push(name);
     }
-    row.names = Some(names);
+    row.names = Some(Arc::clone(last_names));
     row.values = values;
     Ok(())
 }
@@ -79,6 +90,7 @@ pub(crate) fn parse(row: &mut Row) -> Result<(), String> {
 /// Converts a value. Arrays and objects are kept as text, which SQLite's JSON functions can read.
 fn value(raw: &str) -> Result<Value, String> {
     match raw.as_bytes().first() {
+        Some(b'"') if !raw.contains('\\') => Ok(Value::text(&raw[1..raw.len() - 1])),
         Some(b'"') => serde_json::from_str(raw)
             .map(|text: String| Value::text(text))
             .map_err(|error| error.to_string()),

@@ -21,7 +21,7 @@ pub mod migration;
 pub mod number;
 pub mod script;
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use rq_sql::Value;
 
@@ -41,8 +41,8 @@ pub const NOT_OBJECTS: &str = "this JSON seems to hold a table, but not as one o
 pub struct Row {
     /// The line it begins on, from 1.
     pub line: usize,
-    /// The names of its values, if it has its own.
-    pub names: Option<Vec<String>>,
+    /// The names of its values, if it has its own. Consecutive rows with the same names share them.
+    pub names: Option<Arc<[String]>>,
     /// Its values.
     pub values: Vec<Value>,
     /// The JSON numbers that have more digits than their `values`: the position and the text of each.

@@ -1,8 +1,20 @@
 //! Finds the elements of a JSON list without holding the list in memory.
 
-use std::io::{BufRead, Read as _};
+use std::io::BufRead;
 
 use crate::{FileError, reader::ROW_BYTES_MAX};
+
+/// The space that is reserved for an element, so that a short one never has to grow.
+const ELEMENT_BYTES: usize = 256;
+
+/// An element that is being read.
+struct Element {
+    text: Vec<u8>,
+    /// The line that it begins on.
+    line: usize,
+    is_quoted: bool,
+    is_escaped: bool,
+}
 
 /// Reads one list, or several after each other.
 pub(crate) struct List {
@@ -25,72 +37,90 @@ impl List {
         &mut self,
         source: &mut impl BufRead,
     ) -> Result<Option<(usize, Vec<u8>)>, FileError> {
-        let (mut element, mut begin) = (Vec::new(), self.line_ends + 1);
-        let (mut is_quoted, mut is_escaped) = (false, false);
-        for byte in source.bytes() {
+        let mut element = Element {
+            text: Vec::with_capacity(ELEMENT_BYTES),
+            line: self.line_ends + 1,
+            is_quoted: false,
+            is_escaped: false,
+        };
+        while self.before.is_none() || !self.is_closed {
             let line = self.line_ends + 1;
-            let byte = byte.map_err(|error| FileError::line(line, error.to_string()))?;
-            self.line_ends += usize::from(byte == b'\n');
-            if element.is_empty() {
-                begin = line;
+            let chunk =
+                source.fill_buf().map_err(|error| FileError::line(line, error.to_string()))?;
+            if chunk.is_empty() {
+                break;
             }
-            match &mut self.before {
-                Some(_) if self.is_closed => break,
-                Some(before @ 1..) => {
-                    *before -= 1;
-                    continue;
-                }
-                _ => {}
+
+            let mut length = 0;
+            let mut is_complete = false;
+            while length < chunk.len() && !is_complete {
+                is_complete = self.pass(chunk[length], &mut element)?;
+                length += 1;
             }
-            match byte {
-                b'\n' if is_quoted => {
-                    return Err(FileError::line(
-                        line,
-                        "a quote that is opened here is never closed",
-                    ));
-                }
-                _ if is_quoted => {
-                    is_quoted = is_escaped || byte != b'"';
-                    is_escaped = !is_escaped && byte == b'\\';
-                }
-                _ if byte.is_ascii_whitespace() => {
-                    // One space stays where two words or numbers would become one.
-                    if element.last().is_some_and(u8::is_ascii_alphanumeric) {
-                        element.push(b' ');
-                    }
-                    continue;
-                }
-                b'[' if self.depth == 0 => {
-                    self.depth = 1;
-                    continue;
-                }
-                _ if self.depth == 0 => {
-                    return Err(FileError::line(line, "there is text after the end of the list"));
-                }
-                b',' | b']' if self.depth == 1 => {
-                    self.is_closed = byte == b']';
-                    self.depth -= usize::from(self.is_closed);
-                    if element.is_empty() {
-                        continue;
-                    }
-                    return Ok(Some((begin, element)));
-                }
-                b'"' => is_quoted = true,
-                b'[' | b'{' => self.depth += 1,
-                b']' | b'}' if self.depth > 1 => self.depth -= 1,
-                _ => {}
+            source.consume(length);
+
+            if element.text.len() > ROW_BYTES_MAX {
+                let reason = "the row has more than 128 MiB; is a } missing?";
+                return Err(FileError::line(element.line, reason));
             }
-            element.push(byte);
-            if element.len() > ROW_BYTES_MAX {
-                return Err(FileError::line(
-                    begin,
-                    "the row has more than 128 MiB; is a } missing?",
-                ));
+            if is_complete && !element.text.is_empty() {
+                return Ok(Some((element.line, element.text)));
             }
         }
         if self.depth > 0 {
-            return Err(FileError::line(begin, "the list is not closed; is the file cut off?"));
+            return Err(FileError::line(
+                element.line,
+                "the list is not closed; is the file cut off?",
+            ));
         }
         Ok(None)
+    }
+
+    /// Adds a byte to the element, unless it is insignificant. Returns whether it ends the element.
+    fn pass(&mut self, byte: u8, element: &mut Element) -> Result<bool, FileError> {
+        let line = self.line_ends + 1;
+        self.line_ends += usize::from(byte == b'\n');
+        if element.text.is_empty() {
+            element.line = line;
+        }
+        if let Some(before @ 1..) = &mut self.before {
+            *before -= 1;
+            return Ok(false);
+        }
+
+        match byte {
+            b'\n' if element.is_quoted => {
+                return Err(FileError::line(line, "a quote that is opened here is never closed"));
+            }
+            _ if element.is_quoted => {
+                element.is_quoted = element.is_escaped || byte != b'"';
+                element.is_escaped = !element.is_escaped && byte == b'\\';
+            }
+            _ if byte.is_ascii_whitespace() => {
+                // One space stays where two words or numbers would become one.
+                if element.text.last().is_some_and(u8::is_ascii_alphanumeric) {
+                    element.text.push(b' ');
+                }
+                return Ok(false);
+            }
+            b'[' if self.depth == 0 => {
+                self.depth = 1;
+                return Ok(false);
+            }
+            _ if self.depth == 0 => {
+                return Err(FileError::line(line, "there is text after the end of the list"));
+            }
+            b',' | b']' if self.depth == 1 => {
+                self.is_closed = byte == b']';
+                self.depth -= usize::from(self.is_closed);
+                return Ok(true);
+            }
+            b'"' => element.is_quoted = true,
+            b'[' | b'{' => self.depth += 1,
+            b']' | b'}' if self.depth > 1 => self.depth -= 1,
+            _ => {}
+        }
+        element.text.push(byte);
+        Ok(false)
     }
 }

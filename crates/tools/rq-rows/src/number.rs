@@ -62,6 +62,16 @@ pub fn read(text: &str) -> Option<Reading> {
     if !text.starts_with(|c: char| c.is_ascii_digit() || matches!(c, '-' | '+' | '.')) {
         return None;
     }
+
+    // Most numbers are already in SQL notation. Only three places could also be a group of thousands.
+    if let Some((whole, places)) = text.strip_prefix('-').unwrap_or(text).split_once('.')
+        && is_digits(whole)
+        && is_digits(places)
+        && places.len() != 3
+    {
+        return Some(Reading::Only(Mark::Point, text.to_owned()));
+    }
+
     match (parse(text, '.', ','), parse(text, ',', '.')) {
         (Some(point), Some(comma)) if point == comma => Some(Reading::Same(point)),
         (Some(point), Some(comma)) => Some(Reading::Either { point, comma }),
@@ -93,7 +103,6 @@ fn parse(text: &str, mark: char, between: char) -> Option<String> {
         Some(digits) => (&text[..1], digits),
         None => ("", text),
     };
-    let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let (mantissa, exponent) = digits.split_at(digits.find(['e', 'E']).unwrap_or(digits.len()));
     if let Some(power) = exponent.get(1..)
         && !is_digits(power.strip_prefix(['-', '+']).unwrap_or(power))
@@ -110,6 +119,10 @@ fn parse(text: &str, mark: char, between: char) -> Option<String> {
         None if exponent.is_empty() => Some(format!("{sign}{}", joined(mantissa)?)),
         None => is_digits(mantissa).then(|| text.to_owned()),
     }
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// Joins the groups of a number like `1,234,567`.
@@ -143,6 +156,7 @@ mod tests {
             (" -007 ", same("-007")),
             ("1,5", only(Mark::Comma, "1.5")),
             ("1.5", only(Mark::Point, "1.5")),
+            ("-01.2345", only(Mark::Point, "-01.2345")),
             ("1,234", either("1234", "1.234")),
             ("-1.234", either("-1.234", "-1234")),
             ("0,234", only(Mark::Comma, "0.234")),

@@ -1,6 +1,9 @@
 //! Reads the rows of a file in order.
 
-use std::io::{BufRead, ErrorKind, Read};
+use std::{
+    io::{BufRead, ErrorKind, Read},
+    sync::Arc,
+};
 
 use crate::{
     FileError, FileFormat, Format, Row, json,
@@ -12,12 +15,17 @@ use crate::{
 /// Maximum size of a row in bytes. A larger row indicates a missing quote.
 pub(crate) const ROW_BYTES_MAX: usize = 128 << 20;
 
+/// The number of values for which a row reserves space, since growing is slow.
+pub(crate) const USUAL_VALUES: usize = 16;
+
 /// Reads the rows of a file.
 pub struct Reader {
     source: Box<dyn BufRead + Send>,
     form: FileFormat,
     lines: usize,
     list: List,
+    /// The names in the previous JSON object.
+    last_names: Arc<[String]>,
     keeps_empty_lines: bool,
     is_ended: bool,
 }
@@ -27,7 +35,15 @@ impl Reader {
     pub fn new(source: impl Read + Send + 'static, form: FileFormat) -> Self {
         let source = Box::new(Decoded::new(source, form.encoding));
         let list = List::new(form.list_offset);
-        Self { source, form, lines: 0, list, keeps_empty_lines: false, is_ended: false }
+        Self {
+            source,
+            form,
+            lines: 0,
+            list,
+            last_names: Arc::default(),
+            keeps_empty_lines: false,
+            is_ended: false,
+        }
     }
 
     /// From now on, returns empty lines as rows with one value, instead of skipping them.
@@ -132,7 +148,9 @@ impl Reader {
                     separated::csv(&row.text, &self.form, line == 1).map(|it| row.values = it)
                 }
                 Format::Tsv => separated::tsv(&row.text, &self.form).map(|it| row.values = it),
-                Format::Ndjson => json::parse(&mut row).map_err(|reason| (None, reason)),
+                Format::Ndjson => {
+                    json::parse(&mut row, &mut self.last_names).map_err(|reason| (None, reason))
+                }
             };
             return match parsed {
                 Ok(()) => Ok(Some(row)),

@@ -7,6 +7,7 @@ use rq_sql::Value;
 use crate::{
     exact,
     form::{Escapes, FileFormat},
+    reader::USUAL_VALUES,
 };
 
 /// The parser's state within a CSV row.
@@ -70,7 +71,7 @@ pub(crate) fn separators(row: &str, separator: u8) -> impl Iterator<Item = usize
 pub(crate) fn fields(row: &str, separator: u8) -> Result<Vec<Field<'_>>, FileError> {
     let separator = char::from(separator);
     let is_padding = |c: char| c == ' ' && c != separator;
-    let mut fields = Vec::new();
+    let mut fields = Vec::with_capacity(USUAL_VALUES);
     let mut rest = row;
     loop {
         let wrong = |reason: &str| (Some(fields.len() + 1), reason.to_owned());

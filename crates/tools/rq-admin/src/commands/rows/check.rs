@@ -148,7 +148,9 @@ impl Found {
     fn note(&mut self, job: &Job, table: &mut Table, record: &Record) -> Result<(), FileError> {
         self.columns.resize_with(table.columns.len(), ColumnStats::default);
         self.dates.resize_with(table.columns.len(), DateStats::default);
+        let mut later_rounded = record.rounded.iter().peekable();
         for (index, value) in &record.cells {
+            let rounded = later_rounded.next_if(|(column, _)| column == index);
             let column = &mut table.columns[*index];
             column.is_imported = true;
 
@@ -157,7 +159,7 @@ impl Found {
                 !column.dates.note(&mut self.dates[*index], value, record.line)
             } else if column.kind == Kind::Truth {
                 matches!(value, Value::Text(text) if truth(text).is_none())
-            } else if let Some((_, number)) = record.rounded.iter().find(|(it, _)| it == index) {
+            } else if let Some((_, number)) = rounded {
                 found.note_rounded(number, record.line);
                 false
             } else {

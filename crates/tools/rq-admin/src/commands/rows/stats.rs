@@ -129,7 +129,11 @@ impl ColumnStats {
             Value::Null => return,
             Value::Integer(integer) => {
                 self.numbers += 1;
-                self.note_digits(&integer.to_string(), line);
+                if integer.unsigned_abs().checked_ilog10().unwrap_or(0) as usize >= REAL_DIGITS {
+                    self.note_digits(&integer.to_string(), line);
+                } else {
+                    self.integers += 1;
+                }
             }
             Value::Real(_) => {
                 self.numbers += 1;

@@ -1,5 +1,7 @@
 //! The target table: its columns, and how values from the file are converted for them.
 
+use std::collections::HashMap;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rq_api::results::Cell;
 use rq_client::{Statement, Value};
@@ -112,6 +114,8 @@ pub(super) struct Table {
     pub(super) name: String,
     /// The columns that accept values.
     pub(super) columns: Vec<Column>,
+    /// The position of each column by its lowercase name.
+    positions: HashMap<String, usize>,
     /// The names of generated columns.
     pub(super) computed: Vec<String>,
     /// Whether the table does not exist yet. Its columns are then taken from the file.
@@ -311,8 +315,10 @@ impl Table {
                 _ => is_view = true,
             }
         }
+        let names = columns.iter().map(|column| column.name.to_ascii_lowercase());
         Self {
             name: name.to_owned(),
+            positions: names.zip(0..).collect(),
             is_new: columns.is_empty(),
             is_view,
             columns,
@@ -380,6 +386,7 @@ impl Table {
     /// Adds a column to a new table, and returns its position.
     pub(super) fn add(&mut self, name: &str) -> usize {
         let chosen = self.types.iter().rfind(|it| it.column.eq_ignore_ascii_case(name));
+        self.positions.entry(name.to_ascii_lowercase()).or_insert(self.columns.len());
         self.columns.push(match chosen {
             Some(chosen) => Column::chosen(name, &chosen.type_name, self.is_typed)
                 .with_dates(self.date_formats.as_ref()),
@@ -392,21 +399,26 @@ impl Table {
     /// that differ only in case, one gets an alias.
     pub(super) fn columns_for(&mut self, keys: &[String]) -> Result<Vec<Option<usize>>, String> {
         let mut found = Vec::with_capacity(keys.len());
-        for key in keys {
+        let mut position_of = HashMap::with_capacity(keys.len());
+        for (position, key) in keys.iter().enumerate() {
             let column = match self.alias(key).or_else(|| self.position(key)) {
                 Some(column) => Some(column),
                 None if key == REASON || self.computes(key) => None,
                 None if self.is_new => Some(self.add(key)),
                 None => return Err(self.unknown(key)),
             };
-            let earlier = found.iter().position(|other| column.is_some() && *other == column);
             found.push(column);
-            let Some((earlier, column)) = earlier.zip(column) else { continue };
+            let Some(column) = column else { continue };
+            let Some(earlier) = position_of.insert(column, position) else { continue };
+
+            // Two keys name this column, so one of them moves to another.
             let is_owner = self.alias(&keys[earlier]).is_none()
                 && (self.alias(key).is_some() || self.columns[column].name == *key);
-            let (moved, other) =
-                if is_owner { (earlier, key) } else { (found.len() - 1, &keys[earlier]) };
-            found[moved] = Some(self.add_alias(&keys[moved], other)?);
+            let [moved, owner] = if is_owner { [earlier, position] } else { [position, earlier] };
+            let alias = self.add_alias(&keys[moved], &keys[owner])?;
+            found[moved] = Some(alias);
+            position_of.insert(column, owner);
+            position_of.entry(alias).or_insert(moved);
         }
         Ok(found)
     }
@@ -445,7 +457,7 @@ impl Table {
 
     /// Finds a column by its name.
     pub(super) fn position(&self, name: &str) -> Option<usize> {
-        self.columns.iter().position(|column| column.name.eq_ignore_ascii_case(name))
+        self.positions.get(&name.to_ascii_lowercase()).copied()
     }
 
     /// Whether `name` is a generated column.

@@ -1,6 +1,6 @@
 //! Iterates over the rows of a file, and maps each value to a table column.
 
-use std::{fs::File, io::Seek as _};
+use std::{fs::File, io::Seek as _, sync::Arc};
 
 use rq_client::Value;
 use rq_rows::{FileError, Format, Reader, Row, exact};
@@ -26,7 +26,7 @@ pub(super) struct Record {
     pub(super) text: String,
     /// Columns of the table and their values.
     pub(super) cells: Vec<(usize, Value)>,
-    /// The columns whose values are JSON numbers that a REAL would round, and those numbers.
+    /// The columns whose values are JSON numbers that a REAL would round, and those numbers, in the order of `cells`.
     pub(super) rounded: Vec<(usize, String)>,
 }
 
@@ -37,6 +37,9 @@ pub(super) struct Walk {
     /// The table column for each position in a row, or `None` to skip that position. Absent for JSON, where each row
     /// names its columns.
     layout: Option<Vec<Option<usize>>>,
+    /// The keys of the previous JSON object, and the column for each.
+    last_names: Arc<[String]>,
+    last_columns: Vec<Option<usize>>,
     options: cli::Rows,
     /// Whether the file is an exact export, which has no accidental empty rows.
     is_exact: bool,
@@ -74,6 +77,8 @@ impl Walk {
             reader: Reader::new(WithProgress { inner: reader, progress }, job.form.clone()),
             table,
             layout: None,
+            last_names: Arc::default(),
+            last_columns: Vec::new(),
             options: job.rows.clone(),
             is_exact: job.form.is_exact,
             is_spaced: false,
@@ -226,13 +231,19 @@ impl Walk {
     }
 
     /// Maps the members of a JSON object to their columns.
-    fn arrange_named(&mut self, names: &[String], mut row: Row) -> Result<Record, FileError> {
+    fn arrange_named(&mut self, names: &Arc<[String]>, mut row: Row) -> Result<Record, FileError> {
         let line = row.line;
         if self.holds_table(names, &row.values) {
             return Err(FileError::line(line, rq_rows::NOT_OBJECTS));
         }
         let wrong = |reason| FileError { line, column: None, reason, text: Some(row.text.clone()) };
-        let columns = self.table.columns_for(names).map_err(wrong)?;
+
+        // A new alias can change the column of another key.
+        if !Arc::ptr_eq(names, &self.last_names) || !self.table.aliases.is_empty() {
+            self.last_columns = self.table.columns_for(names).map_err(wrong)?;
+            self.last_names = Arc::clone(names);
+        }
+        let columns = &self.last_columns;
 
         let mut rounded = Vec::new();
         for (position, number) in row.rounded {
@@ -244,7 +255,7 @@ impl Walk {
         }
 
         let mut cells = Vec::with_capacity(row.values.len());
-        for (index, mut value) in columns.into_iter().zip(row.values) {
+        for (index, mut value) in columns.iter().copied().zip(row.values) {
             let Some(index) = index else { continue };
             let column = &self.table.columns[index];
             if !self.is_exact || column.origin == Origin::Chosen {
@@ -347,8 +358,8 @@ impl Walk {
         }
         let extra_columns = self.ragged.extra_columns.iter().copied().map(Some);
         let columns = layout.iter().copied().chain(extra_columns);
-        let cells =
-            columns.zip(values).filter_map(|(column, value)| Some((column?, value))).collect();
+        let mut cells = Vec::with_capacity(values.len());
+        cells.extend(columns.zip(values).filter_map(|(column, value)| Some((column?, value))));
         Ok(Record { line, text, cells, rounded: Vec::new() })
     }
 }
