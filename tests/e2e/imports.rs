@@ -3,6 +3,7 @@
 use std::{fs, path::Path, process::Command};
 
 use rq_tests::{Node, Random, RandomTable, binaries};
+use serde_json::json;
 use tempfile::TempDir;
 
 /// A node, and a directory for files.
@@ -322,4 +323,74 @@ fn amounts_of_money_become_text_with_a_note() {
     desk.connect(&node);
     fs::write(desk.path("p.csv"), "id,price\n1,$12.50\n2,5 €\n").unwrap();
     desk.expect("rqctl load p.csv --table t --create", 0, "remove the currency");
+}
+
+/// `--batch 1` gives each row its own statement, and is the reference.
+#[test]
+fn rows_in_one_statement_have_the_effect_of_single_rows() {
+    let place = Place::new();
+    let mut text = "k,v\n".to_owned();
+    for line in 0..300 {
+        let key = if line % 41 == 40 { line - 3 } else { line };
+        let value = match line % 97 {
+            50 => "\"x'41'\"".to_owned(),
+            70 => "bad".to_owned(),
+            _ => format!("v{line}"),
+        };
+        text.push_str(&format!("{key},{value}\n"));
+    }
+    let trigger = |action: &str| {
+        format!(
+            "CREATE TABLE t (k, v); CREATE TRIGGER r BEFORE INSERT ON t \
+             WHEN new.v = 'bad' OR new.k IN (SELECT k FROM t) BEGIN SELECT RAISE({action}); END"
+        )
+    };
+    let keyed = |rest: &str| format!("CREATE TABLE t (k INT UNIQUE {rest})");
+    for (schema, flags, part) in [
+        (keyed(", v"), "--existing skip", "293 rows inserted into table t on"),
+        (keyed(", v"), "--existing update", "300 rows inserted or updated"),
+        (keyed("ON CONFLICT IGNORE, v"), "", "skipped 7 other rows"),
+        (keyed("ON CONFLICT REPLACE, v"), "", "300 rows inserted"),
+        (keyed("ON CONFLICT FAIL, v"), "--rejects r.csv", "a.csv:42: UNIQUE"),
+        (keyed("ON CONFLICT ROLLBACK, v"), "--rejects r.csv", "a.csv:83: UNIQUE"),
+        (keyed(", v CHECK (v <> 'bad')"), "--existing skip --rejects r.csv", "a.csv:266: CHECK"),
+        (trigger("IGNORE"), "", "skipped 10 other rows"),
+        (trigger("FAIL, 'no'"), "--rejects r.csv", "a.csv:72: no"),
+    ] {
+        let outcomes = ["1", "100"].map(|batch| {
+            place.node.execute(&json!(["DROP TABLE IF EXISTS t", schema]).to_string());
+            let words = format!("--table t --batch {batch} {flags}");
+            let said = place.load("a.csv", &text, &words.split_whitespace().collect::<Vec<_>>());
+            let rejects = place.directory.path().join("r.csv");
+            let rejected = fs::read_to_string(&rejects).ok();
+            drop(fs::remove_file(rejects));
+            (said, rejected, place.stored())
+        });
+        assert_eq!(outcomes[0], outcomes[1], "{schema} {flags}");
+        assert!(outcomes[1].0.1.contains(part), "{schema} {flags}: {}", outcomes[1].0.1);
+    }
+
+    place.node.execute(&json!(["DROP TABLE t", keyed("ON CONFLICT FAIL, v")]).to_string());
+    let (_, said) = place.load("a.csv", &text, &["--table", "t"]);
+    assert!(said.contains("a.csv:42: UNIQUE") && said.contains("No row was inserted"), "{said}");
+    assert_eq!(place.stored(), "");
+}
+
+#[test]
+fn the_widest_rows_are_imported_and_updated() {
+    let place = Place::new();
+    let names: Vec<_> = (0..2000).map(|column| format!("column_{column}")).collect();
+    let creation = format!("CREATE TABLE t ({}, UNIQUE (column_0))", names.join(" INT, "));
+    place.node.execute(&json!([creation]).to_string());
+    for value in [1, 2] {
+        let row = |key: i32| {
+            let members = names[1..].iter().map(|name| format!(",\"{name}\":{value}"));
+            format!("{{\"column_0\":{key}{}}}\n", members.collect::<String>())
+        };
+        let text: String = (0..20).map(row).collect();
+        let (code, said) = place.load("a.ndjson", text, &["--table", "t", "--existing", "update"]);
+        assert_eq!(code, 0, "{said}");
+        let sums = place.node.rows("SELECT sum(column_0), sum(column_1999) FROM t");
+        assert_eq!(json!(sums), json!([[190, 20 * value]]));
+    }
 }

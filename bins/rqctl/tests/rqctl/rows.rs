@@ -44,28 +44,42 @@ fn play(seen: &Seen, columns: &[[&str; 2]]) -> Vec<Step> {
                 break;
             }
         } else {
-            results.push(json!({ "rows_affected": 1 }));
+            results
+                .push(json!({ "rows_affected": row_count(statement[0].as_str().unwrap_or("")) }));
         }
     }
     http_response("200 OK", json!({ "results": results }).to_string())
 }
 
-/// The writes received, one line per statement, without the table name.
-fn written(node: &Server) -> Vec<String> {
+fn row_count(sql: &str) -> usize {
+    sql.matches("),(").count() + 1
+}
+
+/// The statements of each write received.
+fn requests(node: &Server) -> Vec<Vec<Value>> {
     let writes = node.seen().into_iter().filter(|seen| seen.line.starts_with("POST /db/execute"));
-    let statements = writes.flat_map(|seen| {
-        let body: Value = serde_json::from_slice(&seen.body).unwrap();
-        body.as_array().unwrap().clone()
-    });
+    writes.map(|seen| serde_json::from_slice(&seen.body).unwrap()).collect()
+}
+
+/// The writes received, one line per row, without the table name. A failed attempt with several rows in a statement is
+/// left out, since it is repeated.
+fn written(node: &Server) -> Vec<String> {
+    let is_repeated = |request: &Vec<Value>| {
+        let text = json!(request).to_string();
+        text.contains("\"bad\"") && row_count(&text) > 1
+    };
+    let statements = requests(node).into_iter().filter(|request| !is_repeated(request)).flatten();
     let show = |statement: Value| match statement {
         Value::Array(parts) => {
             let values: Vec<_> = parts[1..].iter().map(Value::to_string).collect();
             let sql = parts[0].as_str().unwrap().replace("INSERT INTO \"t\" ", "").replace('"', "");
-            format!("{} {}", sql.split(" VALUES").next().unwrap(), values.join(" "))
+            let names = sql.split(" VALUES").next().unwrap();
+            let rows = values.chunks(values.len() / row_count(&sql));
+            rows.map(|row| format!("{names} {}", row.join(" "))).collect()
         }
-        other => other.as_str().unwrap().to_owned(),
+        other => vec![other.as_str().unwrap().to_owned()],
     };
-    statements.map(show).collect()
+    statements.flat_map(show).collect()
 }
 
 const COLUMNS: &[[&str; 2]] = &[["id", "INTEGER"], ["name", "TEXT"], ["price", "REAL"]];
@@ -184,6 +198,44 @@ fn a_blob_column_accepts_base64_from_json() {
     assert!(ended.stderr.contains("a.ndjson:2: column picture holds BLOBs"), "{ended:?}");
     assert_eq!(run(&home, &[&words[..], &["--mixed"]].concat()).code, Some(0));
     assert_eq!(written(&node), ["(picture) [0,255]", "(picture) \"a cat\""]);
+}
+
+#[test]
+fn many_rows_share_one_statement() {
+    let csv: String = (0..2000).map(|id| format!("{id},n{id}\n")).collect();
+    let csv = format!("id,name\n{csv}");
+    let lines: Vec<_> = (0..2000).map(|id| json!({ "id": id, "name": "n" }).to_string()).collect();
+    for (name, text, words) in [
+        ("a.csv", csv.clone(), &[][..]),
+        ("a.csv", csv, &["--rejects", "rejected.csv"]),
+        ("a.ndjson", lines.join("\n"), &[]),
+        ("a.json", format!("[{}]", lines.join(",")), &[]),
+    ] {
+        let (home, node) = (home(), node(COLUMNS));
+        fs::write(home.path().join(name), text).unwrap();
+        let all = [&["load", name, "--table", "t", "--host", &node.address], words].concat();
+        let ended = run(&home, &all);
+        assert!(ended.stderr.starts_with("2000 rows inserted"), "{name}: {ended:?}");
+        assert_eq!(written(&node).len(), 2000, "{name}");
+
+        let requests = requests(&node);
+        assert_eq!(requests.iter().map(Vec::len).collect::<Vec<_>>(), [10, 10], "{name}");
+        let texts = requests.iter().flatten().map(|statement| statement[0].as_str().unwrap());
+        assert!(texts.map(str::len).sum::<usize>() < 7 * 2000, "{name}");
+    }
+}
+
+#[test]
+fn rows_go_singly_only_while_the_server_rejects_some() {
+    let (home, node) = (home(), node(COLUMNS));
+    let names = ["a", "bad", "c", "bad", "e", "f", "g", "h"];
+    fs::write(home.path().join("a.csv"), format!("name\n{}\n", names.join("\n"))).unwrap();
+    let words = ["load", "a.csv", "--table", "t", "--batch", "2", "--host", &node.address];
+    let ended = run(&home, &[&words[..], &["--rejects", "rejected.csv"]].concat());
+    for part in ["a.csv:3: CHECK", "a.csv:5: CHECK", "6 rows inserted"] {
+        assert!(ended.stderr.contains(part), "{part}: {ended:?}");
+    }
+    assert_eq!(requests(&node).iter().map(Vec::len).collect::<Vec<_>>(), [1, 2, 2, 2, 1]);
 }
 
 #[test]

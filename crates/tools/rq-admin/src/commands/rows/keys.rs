@@ -95,7 +95,7 @@ impl Keys {
     }
 
     /// Whether the table could accept this row twice, because the row has NULL in every key. NULL equals nothing there.
-    fn admits_twice(&self, table: &Table, cells: &[(usize, Value)]) -> bool {
+    pub(super) fn admits_twice(&self, table: &Table, cells: &[(usize, Value)]) -> bool {
         if self.keys.is_empty() {
             return false;
         }
@@ -110,7 +110,7 @@ impl Keys {
 
     /// The condition that the table has no row that equals this one in all imported columns. `values` are the row's
     /// columns and their SQL expressions.
-    fn absence(&self, table: &Table, values: &[(&str, String)]) -> String {
+    pub(super) fn absence(&self, table: &Table, values: &[(&str, String)]) -> String {
         let mut tests = vec!["1".to_owned()];
         for column in table.columns.iter().filter(|column| column.is_imported) {
             let given = values.iter().find(|(name, _)| *name == column.name);
@@ -143,11 +143,6 @@ impl Keys {
             _ => token.text == "-",
         });
         is_constant.then_some(default)
-    }
-
-    /// Whether the table has required columns, so that [`Self::kept`] may return some.
-    pub(super) fn has_required(&self) -> bool {
-        !self.required.is_empty()
     }
 
     /// The required columns that a row lacks, each with a subquery for the existing value. SQLite checks NOT NULL
@@ -189,52 +184,6 @@ impl Keys {
             }
             _ => " ON CONFLICT DO NOTHING".to_owned(),
         }
-    }
-}
-
-impl Table {
-    /// Returns the INSERT statement for these cells.
-    pub(super) fn insertion(&self, cells: Vec<(usize, Value)>, keys: &Keys) -> Statement {
-        let table = quote_identifier(&self.name);
-        if cells.is_empty() {
-            return Statement::new(format!("INSERT INTO {table} DEFAULT VALUES"));
-        }
-        let needs_search = keys.admits_twice(self, &cells);
-        let is_numbered = needs_search || keys.has_required();
-        let mut columns = Vec::with_capacity(cells.len());
-        let mut values = Vec::with_capacity(cells.len());
-        for (column, value) in cells {
-            // Parameters need numbers only if a subquery refers to them.
-            let mark = if is_numbered { format!("?{}", values.len() + 1) } else { "?".to_owned() };
-            let (mark, value) = match value {
-                // The server would mistake a string that starts like this for a BLOB literal.
-                Value::Text(text)
-                    if String::from_utf8_lossy(&text)
-                        .trim_start()
-                        .get(..2)
-                        .is_some_and(|start| start.eq_ignore_ascii_case("x'")) =>
-                {
-                    (format!("CAST({mark} AS TEXT)"), Value::Blob(text))
-                }
-                // JSON has no infinity.
-                Value::Real(real) if real.is_infinite() => (
-                    format!("CAST({mark} AS REAL)"),
-                    Value::text(format!("{}e999", 9_f64.copysign(real))),
-                ),
-                other => (mark, other),
-            };
-            columns.push((self.columns[column].name.as_str(), mark));
-            values.push(value);
-        }
-        let absence = needs_search.then(|| keys.absence(self, &columns));
-        columns.extend(keys.kept(&self.name, &columns));
-        let (names, marks): (Vec<_>, Vec<_>) =
-            columns.into_iter().map(|(name, mark)| (quote_identifier(name), mark)).unzip();
-        let source = match absence {
-            Some(absence) => format!("SELECT {} WHERE {absence}", marks.join(",")),
-            None => format!("VALUES ({})", marks.join(",")),
-        };
-        Statement::with(format!("INSERT INTO {table} ({}) {source}", names.join(",")), values)
     }
 }
 

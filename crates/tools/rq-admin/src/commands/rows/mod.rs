@@ -2,14 +2,15 @@
 //!
 //! The file is read twice. `check` validates it and infers its column types, so that an invalid or ambiguous file
 //! changes nothing. `send` then inserts the rows in batches. Both read through `walk`, which maps each value to a
-//! column of the `table`. `rejects` records the rejected rows. Within a transaction of the shell, `plan` returns the
-//! statements instead.
+//! column of the `table`. `inserts` builds the statements, and `rejects` records the rejected rows. Within a transaction
+//! of the shell, `plan` returns the statements instead.
 //!
 //! Values are stored as the file has them, or `notes` says what was decided from their `stats`, and how to override it.
 
 mod check;
 mod dates;
 mod header;
+mod inserts;
 mod job;
 mod keys;
 mod lists;

@@ -8,8 +8,9 @@ use rq_terminal::failure::Failure;
 
 use super::{
     check::Checked,
+    inserts::Builder,
     job::{Job, failure, inserted, invalid, omitted},
-    preview, send,
+    preview,
     walk::{Record, Walk},
 };
 use crate::cli::Existing;
@@ -36,14 +37,15 @@ impl Plan {
         let table = &checked.table;
         let mut statements = Vec::from_iter(table.is_new.then(|| Statement::new(table.creation())));
         let mut lines = Vec::new();
+        let mut builder = Builder::new(job, checked);
         let mut bytes = 0;
 
         let walk = Walk::begin(job, file, table.clone(), "loading").map_err(fail)?;
         for record in walk.skip(usize::try_from(job.rows.skip_rows).unwrap_or(usize::MAX)) {
             let Record { line, text, cells, .. } = record.map_err(fail)?;
-            let statement = send::statement(job, checked, cells)
-                .map_err(|reason| fail(FileError::line(line, reason)))?;
-            bytes += statement.sql.len() + text.len();
+            let template =
+                builder.add(cells).map_err(|reason| fail(FileError::line(line, reason)))?;
+            bytes += template.length() + text.len();
             if bytes > PLAN_BYTES_MAX {
                 return Err(invalid(&format!(
                     "{} does not fit one transaction: its statements exceed {} MiB at line {line}; import it outside the \
@@ -52,9 +54,11 @@ impl Plan {
                     PLAN_BYTES_MAX >> 20
                 )));
             }
-            statements.push(statement);
             lines.push(line);
         }
+
+        // A failure aborts the transaction, so the rows could not be repeated to find its line.
+        statements.extend(builder.take().separated().statements);
 
         Ok(Self {
             statements,

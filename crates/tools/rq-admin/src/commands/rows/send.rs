@@ -1,9 +1,13 @@
 //! Inserts the rows of a file in batches of bounded size, and tracks which were applied.
+//!
+//! A batch is first sent as one transaction, with many rows in each statement. If that fails, it has changed nothing,
+//! and is sent again with one statement per row, so that each error names its line.
 
 mod references;
 
 use std::{
     fs::File,
+    mem,
     pin::{Pin, pin},
     thread,
     time::{Duration, Instant},
@@ -14,7 +18,7 @@ use rq_api::{
     params::Params,
     results::{Received, StatementResult},
 };
-use rq_client::{Client, Statement, Value};
+use rq_client::{Client, Statement};
 use rq_rows::FileError;
 use rq_sql::foreign_keys::Review;
 use rq_terminal::{
@@ -29,6 +33,7 @@ use tokio::{
 
 use super::{
     check::Checked,
+    inserts::{Builder, Inserts},
     job::Job,
     rejects::Rejects,
     table::Table,
@@ -54,12 +59,15 @@ const REPORTED_REJECTS_MAX: u64 = 10;
 /// A future that completes when the load must stop early.
 pub(super) type Stop<'a> = Pin<&'a mut dyn Future<Output = Failure>>;
 
+/// The batches that were not sent yet.
+type LaterBatches = mpsc::Receiver<Result<Batch, FileError>>;
+
 /// The rows of one request.
 #[derive(Default)]
 struct Batch {
     rows: Vec<PendingRow>,
     /// The statements that insert the rows, except those already rejected.
-    statements: Vec<Statement>,
+    inserts: Inserts,
     bytes: usize,
 }
 
@@ -71,6 +79,14 @@ impl Batch {
             .zip(self.rows.last())
             .map_or((0, 0), |(first, last)| (first.line, last.line))
     }
+}
+
+/// What became of the rows that were sent.
+enum BatchResult {
+    /// None has failed, and this many have changed nothing.
+    Together { skipped: u64 },
+    /// The result for each row.
+    Singly(Vec<StatementResult>),
 }
 
 /// A row in a batch.
@@ -101,6 +117,8 @@ pub(super) struct Sender<'a> {
     pragma: Option<&'static str>,
     /// The name of the table, if its rows must have parents in that same table.
     self_referencing: Option<String>,
+    /// Whether the server has rejected a row of the last batch.
+    expects_failure: bool,
     /// The header line for the rejects file.
     header: String,
     /// How many of the file's rows are in the table so far.
@@ -131,6 +149,7 @@ impl<'a> Sender<'a> {
             review,
             pragma: None,
             self_referencing: None,
+            expects_failure: false,
             header: String::new(),
             done: 0,
             skipped: 0,
@@ -175,6 +194,80 @@ impl<'a> Sender<'a> {
         Err(self.ended(self.ending.unwrap_or(Exit::Interrupted), "stopped"))
     }
 
+    /// Sends a batch, which may take over later ones.
+    async fn insert(
+        &mut self,
+        batch: &mut Batch,
+        later: &mut LaterBatches,
+        stop: &mut Stop<'_>,
+    ) -> Result<BatchResult, Failure> {
+        if batch.inserts.is_grouped()
+            && !self.expects_failure
+            && let Some(skipped) = self.insert_together(batch, stop).await?
+        {
+            return Ok(BatchResult::Together { skipped });
+        }
+
+        batch.inserts = mem::take(&mut batch.inserts).separated();
+        let results = self.insert_singly(batch, later, stop).await?;
+        self.expects_failure = results.iter().any(is_error);
+        Ok(BatchResult::Singly(results))
+    }
+
+    /// Sends a batch as one transaction. Returns how many rows have changed nothing, or `None` if it was rolled back.
+    async fn insert_together(
+        &mut self,
+        batch: &mut Batch,
+        stop: &mut Stop<'_>,
+    ) -> Result<Option<u64>, Failure> {
+        let settings = self.settings(batch)?;
+        let results = self.send_between(&settings, batch, &[], true, stop).await?;
+        // No result means that one of the settings has failed.
+        if results.is_empty() || results.iter().any(is_error) {
+            return Ok(None);
+        }
+        if results.len() < batch.inserts.groups.len() {
+            return Err(self.unknown("the server returned too few results", batch.lines()));
+        }
+
+        let mut skipped = 0;
+        for (result, (_, rows)) in results.iter().zip(&batch.inserts.groups) {
+            if let StatementResult::Done { rows_affected, .. } = result {
+                skipped += (*rows as u64).saturating_sub(*rows_affected);
+            }
+        }
+        Ok(Some(skipped))
+    }
+
+    /// Sends a batch between other statements. Returns the results from its first statement on.
+    async fn send_between(
+        &mut self,
+        before: &[Statement],
+        batch: &mut Batch,
+        after: &[Statement],
+        is_transaction: bool,
+        stop: &mut Stop<'_>,
+    ) -> Result<Vec<StatementResult>, Failure> {
+        // The request borrows the statements, since copying their values is slow.
+        let mut statements = before.to_vec();
+        statements.append(&mut batch.inserts.statements);
+        let own = before.len()..statements.len();
+        statements.extend_from_slice(after);
+        let params = Params { transaction: is_transaction, ..Params::default() };
+        let received = self.execute(&statements, &params, batch.lines(), stop).await;
+        batch.inserts.statements.extend(statements.drain(own));
+        Ok(received?.results.into_iter().skip(before.len()).collect())
+    }
+
+    /// Explains that the load has stopped without the outcome of a batch.
+    fn unknown(&self, reason: &str, (first, last): (usize, usize)) -> Failure {
+        let message = self.ended(Exit::OutcomeUnknown, reason).message;
+        let advice = format!(
+            "{message}. Lines {first} to {last} may or may not have been inserted: check before you retry, at level strong"
+        );
+        Failure::new(Exit::OutcomeUnknown, advice)
+    }
+
     /// Explains why the load stopped, and how to resume it.
     fn ended(&self, exit: Exit, reason: &str) -> Failure {
         let count = self.done + self.refused;
@@ -201,21 +294,31 @@ impl<'a> Sender<'a> {
     }
 
     /// Counts the rows of a batch that was sent, and records the rejected ones.
-    fn record(&mut self, batch: Batch, results: Vec<StatementResult>) -> Result<(), Failure> {
+    fn record(&mut self, batch: Batch, result: BatchResult) -> Result<(), Failure> {
         let lines = batch.lines();
-        let mut results = results.into_iter();
+        let mut results = match result {
+            BatchResult::Together { skipped } => {
+                self.skipped += skipped;
+                None
+            }
+            BatchResult::Singly(results) => Some(results.into_iter()),
+        };
         let (mut done, mut unwritten) = (0, None);
         for PendingRow { line, text, refusal } in batch.rows {
-            let place = format!("{}:{line}", self.job.name);
-            let reason = match refusal {
-                Some(reason) => reason,
-                None => match results.next() {
+            let name = &self.job.name;
+            let reason = match (refusal, &mut results) {
+                (Some(reason), _) => reason,
+                (None, None) => {
+                    done += 1;
+                    continue;
+                }
+                (None, Some(results)) => match results.next() {
                     Some(StatementResult::Error { message, code }) => {
                         let exit =
                             code.as_deref().and_then(Code::from_name).map_or(Exit::Sql, of_code);
                         // An error such as a full disk is not caused by the row.
                         if exit != Exit::Sql || self.rejects.is_none() {
-                            return Err(self.ended(exit, &format!("{place}: {message}")));
+                            return Err(self.ended(exit, &format!("{name}:{line}: {message}")));
                         }
                         message
                     }
@@ -227,18 +330,19 @@ impl<'a> Sender<'a> {
                         continue;
                     }
                     None => {
-                        let reason = format!("{place}: the server returned no result for this row");
+                        let reason =
+                            format!("{name}:{line}: the server returned no result for this row");
                         return Err(self.ended(Exit::OutcomeUnknown, &reason));
                     }
                 },
             };
             let Some(rejects) = &mut self.rejects else {
-                return Err(self.ended(Exit::Invalid, &format!("{place}: {reason}")));
+                return Err(self.ended(Exit::Invalid, &format!("{name}:{line}: {reason}")));
             };
             self.refused += 1;
             if self.refused <= REPORTED_REJECTS_MAX && !self.job.is_quiet {
                 let advice = advice(self.pragma, &reason).map(|advice| format!(". {advice}"));
-                terminal::say(&format!("{place}: {reason}{}", advice.unwrap_or_default()));
+                terminal::say(&format!("{name}:{line}: {reason}{}", advice.unwrap_or_default()));
             }
             // Continue after a write error: the results for the rest of the batch must still be counted.
             if unwritten.is_none() {
@@ -253,31 +357,27 @@ impl<'a> Sender<'a> {
         unwritten.map_or(Ok(()), |failure| Err(self.ended(failure.exit, &failure.message)))
     }
 
-    /// Sends statements as one transaction or, with `--rejects`, independently. Retries if no node accepted them. A stop
-    /// waits for the batch in flight.
+    /// Sends statements. Retries if no node accepted them. A stop waits for the batch in flight.
     async fn execute(
         &mut self,
         statements: &[Statement],
-        (first, last): (usize, usize),
+        params: &Params,
+        lines: (usize, usize),
         stop: &mut Stop<'_>,
     ) -> Result<Received, Failure> {
-        let params = Params { transaction: self.rejects.is_none(), ..Params::default() };
-        let unknown = |sender: &Self, reason: &str| {
-            let message = sender.ended(Exit::OutcomeUnknown, reason).message;
-            let advice = format!(
-                "{message}. Lines {first} to {last} may or may not have been inserted: check before you retry, at level strong"
-            );
-            Failure::new(Exit::OutcomeUnknown, advice)
-        };
+        // The stop arrived during an earlier attempt at this batch, which was rolled back.
+        if let Some(exit) = self.ending {
+            return Err(self.ended(exit, "stopped"));
+        }
         let began = Instant::now();
         loop {
-            let mut call = pin!(self.client.execute(statements, &params));
+            let mut call = pin!(self.client.execute(statements, params));
             let sent = tokio::select! {
                 sent = &mut call => sent,
                 failure = &mut *stop => {
                     self.ending = Some(failure.exit);
                     let Ok(sent) = timeout(STOP_TIMEOUT, call).await else {
-                        return Err(unknown(self, "stopped"));
+                        return Err(self.unknown("stopped", lines));
                     };
                     sent
                 }
@@ -289,7 +389,7 @@ impl<'a> Sender<'a> {
             let is_done = error.outcome() == Outcome::NotDone;
             let failure = Failure::from(error);
             if !is_done {
-                return Err(unknown(self, &failure.message));
+                return Err(self.unknown(&failure.message, lines));
             }
             let is_transient = matches!(failure.exit, Exit::NotReady | Exit::Unreachable);
             if !is_transient || self.ending.is_some() || began.elapsed() > RETRY_TIMEOUT {
@@ -320,50 +420,33 @@ fn read(
         Err(wrong) => return drop(batches.blocking_send(Err(wrong))),
     };
     let mut batch = Batch::default();
+    let mut builder = Builder::new(job, checked);
     let skipped = usize::try_from(job.rows.skip_rows).unwrap_or(usize::MAX);
     for record in walk.skip(skipped) {
-        let (line, text, statement) = match record {
-            Ok(Record { line, text, cells, .. }) => (line, text, statement(job, checked, cells)),
+        let (line, text, refusal) = match record {
+            Ok(Record { line, text, cells, .. }) => (line, text, builder.add(cells).err()),
             Err(FileError { line, text: Some(text), column, reason }) => {
                 let column = column.map_or_else(String::new, |column| format!("column {column}: "));
-                (line, text, Err(format!("{column}{reason}")))
+                (line, text, Some(format!("{column}{reason}")))
             }
             Err(wrong) => return drop(batches.blocking_send(Err(wrong))),
         };
         batch.bytes += text.len();
-        let refusal = match statement {
-            Ok(statement) => {
-                batch.statements.push(statement);
-                None
-            }
-            Err(reason) => Some(reason),
-        };
         batch.rows.push(PendingRow { line, text, refusal });
         if batch.rows.len() >= job.rows.batch as usize || batch.bytes >= BATCH_BYTES_MAX {
+            batch.inserts = builder.take();
             // The receiver has stopped and reports its own error.
-            if batches.blocking_send(Ok(std::mem::take(&mut batch))).is_err() {
+            if batches.blocking_send(Ok(mem::take(&mut batch))).is_err() {
                 return;
             }
         }
     }
     if !batch.rows.is_empty() {
+        batch.inserts = builder.take();
         drop(batches.blocking_send(Ok(batch)));
     }
 }
 
-/// Returns the statement that inserts a row.
-pub(super) fn statement(
-    job: &Job,
-    checked: &Checked,
-    mut cells: Vec<(usize, Value)>,
-) -> Result<Statement, String> {
-    for (column, value) in &mut cells {
-        let column = &checked.table.columns[*column];
-        *value = column.value(std::mem::take(value), checked.mark, job.rows.mixed)?;
-    }
-    let clause =
-        job.rows.existing.map(|existing| checked.keys.clause(existing, &checked.table, &cells));
-    let mut statement = checked.table.insertion(cells, &checked.keys);
-    statement.sql.extend(clause);
-    Ok(statement)
+fn is_error(result: &StatementResult) -> bool {
+    matches!(result, StatementResult::Error { .. })
 }

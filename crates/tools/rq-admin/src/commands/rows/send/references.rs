@@ -3,7 +3,7 @@
 //! A row may refer to a later row of the same file. So the keys of such a table are checked at the end of the batch, and
 //! a batch that fails is sent again together with the following ones. No orphan is ever committed.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, mem, sync::Arc};
 
 use rq_api::{
     params::Params,
@@ -11,15 +11,13 @@ use rq_api::{
     results::{Cell, Received, StatementResult},
 };
 use rq_client::{Effect, Statement};
-use rq_rows::FileError;
 use rq_sql::{literal::quote_text, sqlite_messages::is_foreign_key_violation};
 use rq_terminal::{
     failure::{Exit, Failure},
     results,
 };
-use tokio::sync::mpsc::Receiver;
 
-use super::{Batch, Sender, Stop};
+use super::{Batch, LaterBatches, Sender, Stop};
 use crate::foreign_keys::refusal;
 
 /// Defers the keys, whether or not the request is a transaction.
@@ -31,30 +29,31 @@ const ROW_BYTES: usize = 100;
 
 const VIOLATION: &str = "FOREIGN KEY constraint failed";
 
-/// The batches that were not sent yet.
-type LaterBatches = Receiver<Result<Batch, FileError>>;
-
 /// For the position of each statement whose row lacks a parent, whether a later row could be that parent.
 type Orphans = BTreeMap<usize, bool>;
 
 impl Sender<'_> {
-    /// Sends a batch, which may take over later ones. Returns the results of its statements.
-    pub(super) async fn insert(
+    /// Sends a batch that has one statement per row: as one transaction or, with `--rejects`, independently. It may take
+    /// over later batches. Returns the results of its statements.
+    pub(super) async fn insert_singly(
         &mut self,
         batch: &mut Batch,
         later: &mut LaterBatches,
         stop: &mut Stop<'_>,
     ) -> Result<Vec<StatementResult>, Failure> {
-        while !batch.statements.is_empty() {
+        let is_transaction = self.rejects.is_none();
+        while !batch.inserts.statements.is_empty() {
             let settings = self.settings(batch)?;
             let Some(table) = self.self_referencing.clone() else {
-                return self.send_between(&settings, batch, &[], stop).await;
+                return self.send_between(&settings, batch, &[], is_transaction, stop).await;
             };
             let opening = [settings.clone(), OPENING.map(Statement::new).to_vec()].concat();
             let closing = [Statement::new("RELEASE rq_import")];
-            let mut results = self.send_between(&opening, batch, &closing, stop).await?;
+            let mut results =
+                self.send_between(&opening, batch, &closing, is_transaction, stop).await?;
             // A transaction that stops at a row has no result for the closing statement.
-            let closed = if results.len() > batch.statements.len() { results.pop() } else { None };
+            let closed =
+                if results.len() > batch.inserts.statements.len() { results.pop() } else { None };
             match closed {
                 Some(StatementResult::Error { message, .. })
                     if is_foreign_key_violation(&message) => {}
@@ -76,7 +75,7 @@ impl Sender<'_> {
             }
             if orphans.is_empty() {
                 // Without row IDs, only an immediate check can name the row.
-                return self.send_between(&settings, batch, &[], stop).await;
+                return self.send_between(&settings, batch, &[], is_transaction, stop).await;
             }
             self.reject(batch, &orphans)?;
         }
@@ -84,30 +83,17 @@ impl Sender<'_> {
     }
 
     /// The PRAGMAs that must precede a batch.
-    fn settings(&mut self, batch: &Batch) -> Result<Vec<Statement>, Failure> {
+    pub(super) fn settings(&mut self, batch: &Batch) -> Result<Vec<Statement>, Failure> {
         self.review.begin_request();
         self.review.allow_dump(false);
-        for same in batch.statements.chunk_by(|a, b| a.sql == b.sql) {
-            self.review.add(&same[0].sql);
+        for same in batch.inserts.groups.chunk_by(|a, b| Arc::ptr_eq(&a.0, &b.0)) {
+            self.review.add(&same[0].0.sql(1));
         }
         self.pragma = self.review.pragma().map_err(|undecided| {
             let Failure { exit, message } = refusal(&undecided);
             self.ended(exit, &message)
         })?;
         Ok(self.job.pragmas.iter().cloned().chain(self.pragma.map(Statement::new)).collect())
-    }
-
-    /// Sends a batch between other statements. Returns the results from its first statement on.
-    async fn send_between(
-        &mut self,
-        before: &[Statement],
-        batch: &Batch,
-        after: &[Statement],
-        stop: &mut Stop<'_>,
-    ) -> Result<Vec<StatementResult>, Failure> {
-        let statements = [before, &batch.statements, after].concat();
-        let received = self.execute(&statements, batch.lines(), stop).await?;
-        Ok(received.results.into_iter().skip(before.len()).collect())
     }
 
     /// Repeats the statements that had succeeded, has SQLite list the violations, and rolls back.
@@ -122,7 +108,8 @@ impl Sender<'_> {
         let has_succeeded =
             |position: &usize| !matches!(earlier[*position], StatementResult::Error { .. });
         let positions: Vec<_> = (0..earlier.len()).filter(has_succeeded).collect();
-        statements.extend(positions.iter().map(|position| batch.statements[*position].clone()));
+        statements
+            .extend(positions.iter().map(|position| batch.inserts.statements[*position].clone()));
         let name = quote_text(table);
         statements.push(Statement::new(format!(
             "SELECT rowid, min(parent = {name} COLLATE NOCASE) FROM pragma_foreign_key_check({name}) GROUP BY 1"
@@ -180,7 +167,9 @@ impl Sender<'_> {
                 self.ended(Exit::Invalid, &format!("{}:{wrong}", self.job.name))
             })?;
             batch.rows.extend(next.rows);
-            batch.statements.extend(next.statements);
+            let inserts = next.inserts.separated();
+            batch.inserts.statements.extend(inserts.statements);
+            batch.inserts.groups.extend(inserts.groups);
             batch.bytes += next.bytes;
             if batch.rows.len() >= 2 * count || is_full(batch) {
                 break;
@@ -191,11 +180,13 @@ impl Sender<'_> {
 
     /// Takes the orphans out of a batch, or fails without `--rejects`.
     fn reject(&self, batch: &mut Batch, orphans: &Orphans) -> Result<(), Failure> {
-        let statements = std::mem::take(&mut batch.statements);
+        let inserts = mem::take(&mut batch.inserts);
+        let statements = inserts.statements.into_iter().zip(inserts.groups);
         let sent_rows = batch.rows.iter_mut().filter(|row| row.refusal.is_none());
-        for (position, (row, statement)) in sent_rows.zip(statements).enumerate() {
+        for (position, (row, (statement, group))) in sent_rows.zip(statements).enumerate() {
             if !orphans.contains_key(&position) {
-                batch.statements.push(statement);
+                batch.inserts.statements.push(statement);
+                batch.inserts.groups.push(group);
             } else if self.rejects.is_some() {
                 row.refusal = Some(VIOLATION.to_owned());
             } else {
