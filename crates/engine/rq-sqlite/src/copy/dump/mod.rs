@@ -273,11 +273,18 @@ impl<W: Write> Dump<'_, W> {
 
     /// Writes an INSERT for each row, in table order rather than in the order of a covering index.
     fn rows(&mut self, table: &str, condition: &str) -> Result<(), DumpError> {
-        self.rows_into(table, table, condition)
+        self.rows_into(table, table, condition, 0)
     }
 
-    /// Like [`Self::rows`], but the statements insert into `target`.
-    fn rows_into(&mut self, table: &str, target: &str, condition: &str) -> Result<(), DumpError> {
+    /// Like [`Self::rows`], but the statements insert into `target`, and each takes rows until its values have about
+    /// `statement_bytes`.
+    fn rows_into(
+        &mut self,
+        table: &str,
+        target: &str,
+        condition: &str,
+        statement_bytes: usize,
+    ) -> Result<(), DumpError> {
         let doing = format!("table {table:?}");
         let mut columns = Vec::new();
         // The other columns are generated.
@@ -297,10 +304,21 @@ impl<W: Write> Dump<'_, W> {
         }
         let sql = format!("SELECT {} FROM {table} NOT INDEXED {condition}", columns.join(","));
         let mut rows = prepare(self.connection, &sql, &doing)?;
+
+        // The size of the values in the unfinished statement.
+        let mut bytes = 0;
         while step(&mut rows, &doing)? {
-            self.out.write_all(insert.as_bytes())?;
-            self.values((0..columns.len()).map(|column| rows.value(column)))?;
-            self.out.write_all(b");\n")?;
+            self.out.write_all(if bytes == 0 { insert.as_bytes() } else { b",\n(" })?;
+            let values = (0..columns.len()).map(|column| rows.value(column));
+            self.values(values.inspect(|value| bytes += approximate_length(*value)))?;
+            self.out.write_all(b")")?;
+            if bytes >= statement_bytes {
+                self.out.write_all(b";\n")?;
+                bytes = 0;
+            }
+        }
+        if bytes > 0 {
+            self.out.write_all(b";\n")?;
         }
         Ok(())
     }
@@ -470,6 +488,15 @@ impl<W: Write> Dump<'_, W> {
             take(&rows)?;
         }
         Ok(())
+    }
+}
+
+/// Roughly the length of a value as SQL. It is never 0.
+fn approximate_length(value: ValueRef<'_>) -> usize {
+    const OVERHEAD: usize = 16;
+    match value {
+        ValueRef::Text(bytes) | ValueRef::Blob(bytes) => OVERHEAD + bytes.len(),
+        _ => OVERHEAD,
     }
 }
 

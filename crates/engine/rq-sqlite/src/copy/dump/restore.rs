@@ -30,6 +30,9 @@ const SAVED_COUNTER: &str = "sqlite_saved_";
 /// A larger value in a foreign key is taken for a marker. As a counter, it could exhaust the table's IDs.
 const LARGEST_PLAUSIBLE_ID: i64 = 1 << 62;
 
+/// The size of the rows in one INSERT. Writes wait while the node compiles the script, and each statement has a cost.
+const STATEMENT_BYTES: usize = 16 << 10;
+
 /// The tables to restore.
 #[derive(Clone, Debug)]
 pub struct TableRestore {
@@ -116,7 +119,7 @@ impl TableRestore {
         if has_counter(&sql) {
             self.write_counter(dump, &table.name)?;
         }
-        dump.rows_into(&table.name, &name, "")
+        dump.rows_into(&table.name, &name, "", STATEMENT_BYTES)
     }
 
     /// Whether the table replaces one that has an AUTOINCREMENT counter.
