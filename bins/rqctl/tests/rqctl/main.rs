@@ -17,6 +17,7 @@ mod backups;
 /// Throughput and latency benchmarks.
 mod bench;
 mod completion;
+mod costs;
 mod databases;
 mod edges;
 #[cfg(target_os = "linux")]

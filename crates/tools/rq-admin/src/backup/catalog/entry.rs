@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::{
     dating::TimeSource,
     manifest::Manifest,
+    storage::File,
     time::{time_in_name, whole_seconds},
 };
 use crate::Location;
@@ -40,6 +41,8 @@ pub(crate) struct Verified {
 pub(crate) struct BackupFile {
     /// Its path or URL, in the form that other commands accept.
     pub(crate) path: Location,
+    /// The backups of a listing share the client of their store, which is slow to build.
+    pub(crate) file: File,
     /// The size of the file.
     pub(crate) bytes: u64,
     /// The time according to the name or the attributes of the file.

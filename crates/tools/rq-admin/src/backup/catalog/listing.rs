@@ -61,6 +61,7 @@ impl BackupFile {
             estimated_time: dating::estimate(path.file_name(), modified, now),
             is_empty: probe_empty(file, bytes, manifest.as_ref().ok()).await,
             path,
+            file: file.clone(),
             bytes,
             manifest,
             is_pinned: false,

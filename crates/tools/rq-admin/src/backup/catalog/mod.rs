@@ -126,11 +126,10 @@ pub(crate) async fn remove_manifest(path: &Location) -> Result<(), Failure> {
 /// # Errors
 /// It cannot be removed.
 pub(crate) async fn remove(copy: &BackupFile) -> Result<(), Failure> {
-    let path = &copy.path;
-    File::of(path)?.remove().await?;
+    copy.file.remove().await?;
     // Ignore errors: a leftover verification record has no effect without the manifest.
     drop(copy.note()?.remove().await);
-    remove_manifest(path).await
+    copy.file.with_suffix(SUFFIX)?.remove().await
 }
 
 /// Why a backup is chosen, which decides what happens if the choice is in doubt.

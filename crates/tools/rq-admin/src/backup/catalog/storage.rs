@@ -21,6 +21,7 @@ use crate::{Location, backup::cloud, store_timeout};
 const SMALL_BYTES_MAX: usize = 1 << 20;
 
 /// A local file or a cloud object. It need not exist.
+#[derive(Clone, Debug)]
 pub(crate) struct File(Blob);
 
 impl File {

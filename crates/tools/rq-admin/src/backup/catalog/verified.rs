@@ -20,7 +20,7 @@ const DRILL_FAILED: &str = " drill-failed";
 
 impl BackupFile {
     pub(super) fn note(&self) -> Result<File, Failure> {
-        File::of(&self.path)?.with_suffix(SUFFIX)
+        self.file.with_suffix(SUFFIX)
     }
 
     /// Reads the record. It is ignored if it is unreadable or has another backup's checksum.

@@ -230,8 +230,10 @@ mod tests {
         };
         let manifest =
             if is_checked { Ok(manifest) } else { Err(ManifestProblem::none("no manifest")) };
+        let path = crate::Location::of(time.to_string());
         BackupFile {
-            path: crate::Location::of(time.to_string()),
+            file: catalog::File::of(&path).unwrap(),
+            path,
             bytes: 1,
             manifest,
             is_empty: false,
