@@ -285,7 +285,7 @@ pub fn begins_with(text: &str, keywords: &[&str]) -> bool {
 /// Whether a text contains a word, ignoring case. `word` must be lowercase.
 pub fn mentions(text: &str, word: &str) -> bool {
     let (mut rest, word) = (text.as_bytes(), word.as_bytes());
-    while let Some(position) = rest.iter().position(|byte| byte | 0x20 == word[0]) {
+    while let Some(position) = memchr::memchr2(word[0], word[0].to_ascii_uppercase(), rest) {
         rest = &rest[position..];
         if rest.get(..word.len()).is_some_and(|head| head.eq_ignore_ascii_case(word)) {
             return true;

@@ -193,7 +193,13 @@ impl HiddenLineDetector {
 
     /// Reads the next chunk, and returns whether a comment hides text in it.
     pub fn finds_in(&mut self, chunk: &[u8]) -> bool {
-        for &byte in chunk {
+        let mut rest = chunk;
+        loop {
+            if let Lexical::Quoted(end) = self.automaton.lexical {
+                rest = &rest[memchr::memchr(end, rest).unwrap_or(rest.len())..];
+            }
+            let Some(&byte) = rest.split_off_first() else { return false };
+
             if self.automaton.lexical != Lexical::Line || self.automaton.is_create {
                 self.is_after_return = false;
             } else if byte == b'\r' {
@@ -206,7 +212,6 @@ impl HiddenLineDetector {
                 self.automaton = Automaton::new();
             }
         }
-        false
     }
 }
 
@@ -315,7 +320,7 @@ impl Automaton {
                 _ => None,
             };
             if let Some(wanted) = wanted {
-                position += text[position..].iter().position(|&byte| byte == wanted)?;
+                position += memchr::memchr(wanted, &text[position..])?;
             }
             if self.step(text[position]) {
                 return Some(position + 1);

@@ -177,7 +177,7 @@ fn run(text: &[u8], from: usize, matches: impl Fn(u8) -> bool) -> usize {
 /// The first index from `from` with this byte.
 fn find(text: &[u8], from: usize, wanted: u8) -> Option<usize> {
     let rest = text.get(from..)?;
-    rest.iter().position(|&byte| byte == wanted).map(|index| from + index)
+    memchr::memchr(wanted, rest).map(|index| from + index)
 }
 
 fn block_comment(text: &[u8]) -> usize {
@@ -204,11 +204,11 @@ fn quoted(text: &[u8], kind: TokenKind) -> (TokenKind, usize) {
 }
 
 fn blob(text: &[u8]) -> (TokenKind, usize) {
-    let digits_end = run(text, 2, |byte| byte.is_ascii_hexdigit());
-    if text.get(digits_end) == Some(&b'\'') && digits_end.is_multiple_of(2) {
-        return (TokenKind::Blob, digits_end + 1);
-    }
-    (TokenKind::Illegal, find(text, digits_end, b'\'').map_or(text.len(), |end| end + 1))
+    let Some(end) = find(text, 2, b'\'') else { return (TokenKind::Illegal, text.len()) };
+    // Without an early exit, the compiler checks many digits at once.
+    let is_hex = text[2..end].iter().fold(true, |is_hex, byte| is_hex & byte.is_ascii_hexdigit());
+    let kind = if is_hex && end.is_multiple_of(2) { TokenKind::Blob } else { TokenKind::Illegal };
+    (kind, end + 1)
 }
 
 fn number(text: &[u8]) -> (TokenKind, usize) {

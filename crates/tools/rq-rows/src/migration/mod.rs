@@ -291,7 +291,13 @@ impl<R: Read> UpSections<R> {
         if self.ignores_rest_of_line {
             return None;
         }
-        for (offset, byte) in text.iter().enumerate() {
+        let mut offset = 0;
+        loop {
+            // Only its closing quote matters within a string, which may be long.
+            if let Lexer::Quoted(end) = self.lexer {
+                offset += memchr::memchr(end, &text[offset..])?;
+            }
+            let byte = text.get(offset)?;
             let was_comment = matches!(self.lexer, Lexer::BlockComment(_));
             let is_quoted = self.lexer.is_quoted_after(*byte);
             if self.lexer == Lexer::LineComment {
@@ -303,8 +309,8 @@ impl<R: Read> UpSections<R> {
             if is_quoted || is_code {
                 self.end_header();
             }
+            offset += 1;
         }
-        None
     }
 
     fn end_header(&mut self) {

@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use rq_sql::classify::mentions;
 use rq_sqlite::{EntryRequest, RequestOutcome};
 use rq_sync::lock;
 
@@ -20,11 +21,7 @@ const DISRUPTIVE_MAX: usize = 4096;
 
 /// Whether a request contains the word ROLLBACK, so that it may end the transaction of its whole entry.
 pub(super) fn mentions_rollback(request: &EntryRequest) -> bool {
-    const WORD: &[u8] = b"rollback";
-    request.statements.iter().any(|statement| {
-        let bytes = statement.sql.as_bytes();
-        bytes.windows(WORD.len()).any(|window| window.eq_ignore_ascii_case(WORD))
-    })
+    request.statements.iter().any(|statement| mentions(&statement.sql, "rollback"))
 }
 
 /// Remembers the statement texts of requests that ended their entry's transaction; the next time they get an entry of
