@@ -1,7 +1,7 @@
 //! Finds large tables whose planner statistics are missing or outdated, for `doctor` and `.lint`.
 //!
 //! The caller runs the queries: [`HAS_STATISTICS`], then [`survey`], then that of each [`Suspect`].
-//! The survey estimates the size of each table from a few pages, and only suspects are counted.
+//! The survey estimates the size of each table from its first pages, and only suspects are counted.
 
 use rq_api::results::Cell;
 use rq_mount_protocol::directory::APPLICATION_ID;
@@ -13,6 +13,14 @@ const LARGE_ROWS: u64 = 10_000;
 const OUTDATED_FACTOR: u64 = 10;
 /// An estimate is assumed to be right within this factor.
 const ESTIMATE_FACTOR: u64 = 3;
+
+/// Reading a page through `dbstat` costs about as much as reading this many rows of the schema.
+const SCHEMA_ROWS_PER_PAGE: u64 = 100;
+
+/// Whether a page of `dbstat` is on the path from the root to the first leaf.
+const IS_LEFTMOST: &str = "replace(path, '000/', '') = '/'";
+/// The numbers of children or rows of some pages.
+const FAN_OUTS: &str = "group_concat(ncell + (pagetype = 'internal'))";
 
 /// Returns a row if the database has the table of statistics.
 pub const HAS_STATISTICS: &str =
@@ -47,19 +55,28 @@ pub fn survey(has_statistics: bool) -> String {
     // `dbstat` lists a b-tree from its root down to its first leaf before any other page. The
     // product of the fan-outs on that path estimates the number of rows. A cluster of directories
     // is left out, because it accepts no ANALYZE.
+    //
+    // `dbstat` searches the whole schema for each name, so with many tables, one scan of all pages
+    // is cheaper. The facts are grouped by table instead of joined, which would need an index.
     format!(
-        "WITH recorded (tbl, idx, row_count) AS MATERIALIZED ({source}) \
-         SELECT t.name, \
-         (SELECT max(row_count) FROM recorded WHERE tbl = lower(t.name)), \
-         lower(t.name) IN (SELECT lower(tbl_name) FROM sqlite_schema WHERE type = 'index' \
-           AND lower(name) NOT IN (SELECT idx FROM recorded WHERE idx IS NOT NULL)), \
-         (SELECT group_concat(ncell + (pagetype = 'internal')) \
-           FROM (SELECT path, ncell, pagetype FROM dbstat WHERE name = t.name LIMIT 6) \
-           WHERE replace(path, '000/', '') = '/') \
-         FROM sqlite_schema AS t \
-         WHERE t.type = 'table' AND t.rootpage > 0 AND t.name NOT LIKE 'sqlite~_%' ESCAPE '~' \
-         AND (SELECT application_id FROM pragma_application_id) <> {APPLICATION_ID} \
-         ORDER BY t.name"
+        "WITH recorded (tbl, idx, row_count) AS MATERIALIZED ({source}), \
+         tables AS MATERIALIZED (SELECT name FROM sqlite_schema \
+           WHERE type = 'table' AND rootpage > 0 AND name NOT LIKE 'sqlite~_%' ESCAPE '~' \
+           AND (SELECT application_id FROM pragma_application_id) <> {APPLICATION_ID}), \
+         method AS MATERIALIZED (SELECT page_count * {SCHEMA_ROWS_PER_PAGE} \
+           < (SELECT count(*) FROM tables) * (SELECT count(*) FROM sqlite_schema) AS scans \
+           FROM pragma_page_count), \
+         facts (tbl, name, row_count, lacks_statistics, fan_outs) AS ( \
+           SELECT lower(t.name), t.name, NULL, 0, CASE WHEN NOT scans THEN ( \
+             SELECT {FAN_OUTS} FROM (SELECT path, ncell, pagetype FROM dbstat WHERE name = t.name LIMIT 6) \
+             WHERE {IS_LEFTMOST}) END FROM method, tables AS t \
+           UNION ALL SELECT lower(name), NULL, NULL, 0, {FAN_OUTS} FROM method CROSS JOIN dbstat \
+             WHERE scans AND {IS_LEFTMOST} GROUP BY name \
+           UNION ALL SELECT tbl, NULL, row_count, 0, NULL FROM recorded \
+           UNION ALL SELECT lower(tbl_name), NULL, NULL, 1, NULL FROM sqlite_schema WHERE type = 'index' \
+             AND lower(name) NOT IN (SELECT idx FROM recorded WHERE idx IS NOT NULL)) \
+         SELECT max(name), max(row_count), max(lacks_statistics), max(fan_outs) FROM facts \
+         GROUP BY tbl HAVING max(name) IS NOT NULL ORDER BY 1"
     )
 }
 
