@@ -1,7 +1,7 @@
 //! The planner's statistics on real nodes, and in the tools.
 
 use rq_tests::Node;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::desk::{Desk, after};
 
@@ -94,4 +94,31 @@ fn lint_and_doctor_name_large_tables_that_need_analyze() {
     desk.expect("rqsh -c .lint", 8, "has 20000 rows, but its statistics say 200 rows");
     execute(&node, "ANALYZE; CREATE INDEX by_both ON jobs (owner, ticket)");
     desk.expect("rqsh -c .lint", 8, missing);
+}
+
+/// Many tables are surveyed in one scan of their pages.
+#[test]
+fn a_large_table_is_found_among_many_small_ones() {
+    let (mut desk, node) = (Desk::new(), Node::start());
+    desk.connect(&node);
+    let tables: String = (0..150).map(|n| format!("CREATE TABLE small{n} (a UNIQUE);")).collect();
+    execute(&node, &format!("BEGIN; {tables} COMMIT"));
+    execute(&node, "CREATE TABLE Jobs (owner, ticket); CREATE INDEX By_Owner ON Jobs (owner)");
+    add_jobs(&node, 10_000, "i, 1");
+    desk.expect("rqsh -c .lint", 8, r#"table "Jobs" is large"#);
+    execute(&node, "ANALYZE");
+    assert_eq!(desk.ok("rqsh -c .lint"), "");
+    execute(&node, "DELETE FROM jobs WHERE owner > 5");
+    assert!(doctor(&desk).contains("has 5 rows, but its statistics say 10000 rows"));
+
+    let queries = || {
+        let variables: Value = serde_json::from_slice(&node.get("/debug/vars").body).unwrap();
+        variables["http"]["queries"].as_u64().unwrap()
+    };
+    let before = queries();
+    let overview = desk.ok("rqsh -c .describe | tr -s ' '");
+    assert_eq!(queries() - before, 3);
+    for line in ["Jobs table 5 4.1 kB, indexes 4.1 kB", "small149 table 0 4.1 kB, indexes 4.1 kB"] {
+        assert!(overview.contains(line), "{overview}");
+    }
 }

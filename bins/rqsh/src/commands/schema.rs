@@ -1,6 +1,6 @@
 //! The dot commands that describe the schema.
 
-use std::{io::Write as _, time::Duration};
+use std::{collections::BTreeMap, io::Write as _, time::Duration};
 
 use rq_admin::statistics;
 use rq_api::{results::Cell, status::friendly_bytes};
@@ -262,36 +262,59 @@ fn overview(shell: &mut Shell) -> Result<(), Failure> {
     if found.is_empty() {
         return print_names(shell, &found);
     }
-    let mut lines = Vec::new();
-    for row in &found {
-        let [name, kind] = [0, 1].map(|at| row.get(at).map(text).unwrap_or_default());
-        // Skip views: counting their rows would run them.
-        let (rows, size) =
-            if ["table", "shadow table"].contains(&kind.as_str()) && found.len() <= MEASURED_MAX {
-                (count_rows(shell, &name)?, sizes(shell, &name))
-            } else {
-                Default::default()
-            };
-        lines.push(vec![name, kind, rows, size.trim_start_matches(", ").to_owned()]);
+    let listed: Vec<_> = found
+        .iter()
+        .map(|row| [0, 1].map(|at| row.get(at).map(text).unwrap_or_default()))
+        .collect();
+
+    // Skip views: counting their rows would run them.
+    let mut measured = Vec::new();
+    if listed.len() <= MEASURED_MAX {
+        let tables = listed.iter().filter(|[_, kind]| kind == "table" || kind == "shadow table");
+        measured.extend(tables.map(|[name, _]| name.as_str()));
     }
+    let counts: BTreeMap<_, _> =
+        measured.iter().copied().zip(count_rows(shell, &measured)?).collect();
+    let pages = if measured.is_empty() { Vec::new() } else { count_pages(shell, None) };
+
+    let lines = listed.iter().map(|[name, kind]| {
+        let rows = counts.get(name.as_str()).cloned().unwrap_or_default();
+        let size = sizes(&pages, name).trim_start_matches(", ").to_owned();
+        vec![name.clone(), kind.clone(), rows, size]
+    });
     print(shell, &table(&["NAME", "KIND", "ROWS", "SIZE"], lines))
 }
 
-/// Counts a table's rows up to a limit, to avoid a full scan of a large table. A table that the
+/// Counts the rows of tables up to a limit, to avoid a full scan of a large table. A table that the
 /// server cannot read gets a warning, so that the rest is still described.
-fn count_rows(shell: &mut Shell, name: &str) -> Result<String, Failure> {
-    let (table, limit) = (quote_identifier(name), COUNTED_MAX + 1);
-    let sql = format!("SELECT count(*) FROM (SELECT 1 FROM {table} LIMIT {limit})");
-    let rows = match read(shell, &sql, &[]) {
-        Err(failure) if failure.exit == Exit::Sql => {
+fn count_rows(shell: &mut Shell, names: &[&str]) -> Result<Vec<String>, Failure> {
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let limit = COUNTED_MAX + 1;
+    let count = |name: &&str| {
+        format!("(SELECT count(*) FROM (SELECT 1 FROM {} LIMIT {limit}))", quote_identifier(name))
+    };
+    let sql = format!("SELECT {}", names.iter().map(count).collect::<Vec<_>>().join(", "));
+
+    match (read(shell, &sql, &[]), names) {
+        (Err(failure), [name]) if failure.exit == Exit::Sql => {
             let reason = missing_collation(shell, name).unwrap_or(failure.message);
             warn(&format!("cannot count the rows of {name}: {reason}"));
-            return Ok("?".to_owned());
+            Ok(vec!["?".to_owned()])
         }
-        rows => rows?,
-    };
-    let count = first_column(&rows).trim_end().to_owned();
-    Ok(if count == limit.to_string() { format!("more than {COUNTED_MAX}") } else { count })
+        // Find the unreadable tables by bisection.
+        (Err(failure), _) if failure.exit == Exit::Sql => {
+            let (left, right) = names.split_at(names.len() / 2);
+            Ok([count_rows(shell, left)?, count_rows(shell, right)?].concat())
+        }
+        (rows, _) => {
+            let shown = |count: String| {
+                if count == limit.to_string() { format!("more than {COUNTED_MAX}") } else { count }
+            };
+            Ok(rows?.iter().flatten().map(text).map(shown).collect())
+        }
+    }
 }
 
 /// Names a collation of a table's keys that the server lacks. SQLite says only "no query solution".
@@ -330,7 +353,7 @@ pub(super) fn describe(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
                WHERE m.type = 'table' AND f.\"table\" = ?1 COLLATE NOCASE \
                UNION ALL SELECT type, name, '', '' FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE";
     others.extend(read(shell, sql, &[name])?);
-    let count = count_rows(shell, name)?;
+    let count = count_rows(shell, &[name])?.concat();
     let row = |row: &Vec<Cell>| row.iter().map(text).collect();
     let mut shown = table(&["COLUMN", "TYPE", "KEY", "NULL", "DEFAULT"], columns.iter().map(row));
     if !others.is_empty() {
@@ -338,7 +361,7 @@ pub(super) fn describe(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
         shown.push_str(&table(&[], others.iter().map(row)));
     }
     let noun = if count == "1" { "row" } else { "rows" };
-    shown.push_str(&format!("\n {count} {noun}{}\n", sizes(shell, name)));
+    shown.push_str(&format!("\n {count} {noun}{}\n", sizes(&count_pages(shell, Some(name)), name)));
     shown.push_str(&definitions(shell, name, arguments.name.ends_with('+'))?);
     print(shell, &shown)
 }
@@ -360,19 +383,25 @@ fn definitions(shell: &mut Shell, table: &str, wants_all: bool) -> Result<String
         .collect())
 }
 
-/// Formats the size on disk of a table, and the total size of its indexes.
-fn sizes(shell: &mut Shell, name: &str) -> String {
+/// Returns the table, the type, the page count and the page size of each b-tree of one table, or of all.
+fn count_pages(shell: &mut Shell, table: Option<&str>) -> Rows {
     let sql = format!(
-        "SELECT m.type, (SELECT count(*) FROM (SELECT 1 FROM dbstat WHERE name = m.name LIMIT {})), \
+        "SELECT m.tbl_name, m.type, (SELECT count(*) FROM (SELECT 1 FROM dbstat WHERE name = m.name LIMIT {})), \
          (SELECT page_size FROM pragma_page_size) \
-         FROM sqlite_schema m WHERE m.tbl_name = ?1 COLLATE NOCASE AND m.rootpage > 0 ORDER BY m.type DESC",
+         FROM sqlite_schema m WHERE (?1 = '' OR m.tbl_name = ?1 COLLATE NOCASE) AND m.rootpage > 0",
         PAGES_MAX + 1
     );
-    // Sizes are unavailable for views and on some servers.
-    let rows = read(shell, &sql, &[name]).unwrap_or_default();
+    // Sizes are unavailable on some servers.
+    read(shell, &sql, &[table.unwrap_or_default()]).unwrap_or_default()
+}
+
+/// Formats the size on disk of a table, and the total size of its indexes, from [`count_pages`].
+fn sizes(rows: &Rows, name: &str) -> String {
     let size = |kind: &str| {
         let of_kind = rows.iter().filter_map(|row| match row.as_slice() {
-            [Cell::Text(found), Cell::Integer(pages), Cell::Integer(page)] if found == kind => {
+            [Cell::Text(table), Cell::Text(found), Cell::Integer(pages), Cell::Integer(page)]
+                if found == kind && table.eq_ignore_ascii_case(name) =>
+            {
                 Some((u64::try_from(*pages).ok()?, u64::try_from(*page).ok()?))
             }
             _ => None,
