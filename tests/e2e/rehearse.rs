@@ -287,3 +287,13 @@ fn a_strict_rehearsal_fails_if_a_tool_hides_the_error_of_its_only_write() {
         desk.expect("rqctl rehearse --strict -- sh tool.sh", code, text);
     }
 }
+
+#[test]
+fn the_copy_does_not_listen_for_an_existing_cluster() {
+    let (_node, desk) = library();
+    let wrapper = "#!/bin/sh\necho \"$RQ_TEMPORARY_NODE\" > \"$HOME/seen\"\nexec rqd \"$@\"\n";
+    fs::write(desk.path("wrapper"), wrapper).unwrap();
+    fs::write(desk.path("migration.sql"), "CREATE TABLE other (a)").unwrap();
+    desk.ok("chmod +x wrapper; rqctl rehearse --rqd ./wrapper migration.sql");
+    assert_eq!(desk.ok("cat seen"), "1");
+}

@@ -20,6 +20,14 @@ const WRITE_BYTES_MIN: usize = 16 << 20;
 /// a second, and retry a failed connection within a third of a second.
 const LISTEN_BEFORE_FOUNDING: Duration = Duration::from_millis(600);
 
+/// The tools set `RQ_TEMPORARY_NODE` for a node with a new random secret, which no cluster can contact.
+fn listen_before_founding() -> Duration {
+    match std::env::var_os("RQ_TEMPORARY_NODE") {
+        Some(_) => Duration::ZERO,
+        None => LISTEN_BEFORE_FOUNDING,
+    }
+}
+
 /// Returns the options of the HTTP server.
 pub(crate) fn http_options(
     config: &Config,
@@ -113,7 +121,7 @@ pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Opti
     rq_node::Options {
         directory: config.data_directory.clone(),
         node_id: config.node_id.clone(),
-        listen_before_founding: LISTEN_BEFORE_FOUNDING,
+        listen_before_founding: listen_before_founding(),
         raft_addr: config.raft_advertised.as_str().to_owned(),
         api_url: config.api_url(),
         api_version: API_VERSION.to_owned(),

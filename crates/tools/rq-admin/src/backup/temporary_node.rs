@@ -37,7 +37,7 @@ const DATA_DIRECTORY: &str = "data";
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How often to check whether it is ready.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// How many log lines to show if it fails to start.
 const LINES_SHOWN: usize = 5;
@@ -132,6 +132,8 @@ impl TemporaryNode {
         command.arg(folder.path().join(DATA_DIRECTORY));
         // With this variable, the secret would not keep other local users out.
         command.env_remove("RQ_ALLOW_OPEN_RAFT");
+        // The node need not listen for an existing cluster before it starts its own.
+        command.env("RQ_TEMPORARY_NODE", "1");
         if let Some(bytes) = conditions.memory_bytes {
             command.env("RQ_LEADER_MEMORY_BYTES", bytes.to_string());
         }
