@@ -144,6 +144,11 @@ impl Keys {
         self.shared().pasted.take()
     }
 
+    /// See [`PasteDetector::is_in_burst`].
+    pub(super) fn is_in_burst(&self) -> bool {
+        self.shared().paste.is_in_burst()
+    }
+
     /// See [`Vi::recall`].
     pub(super) fn recall(
         &self,

@@ -30,7 +30,7 @@ use rustyline::{
     hint::{Hint, Hinter, HistoryHinter},
     history::MemHistory,
     line_buffer::LineBuffer,
-    validate::Validator,
+    validate::{ValidationContext, ValidationResult, Validator},
 };
 
 use self::{
@@ -307,6 +307,7 @@ fn open(shell: &Shell, keys: &Keys) -> rustyline::Result<LineEditor> {
         prompt_width: Cell::new(0),
         search: RefCell::default(),
         is_ending: Cell::new(false),
+        needs_redraw: Cell::new(false),
     }));
     Ok(editor)
 }
@@ -373,6 +374,8 @@ struct EditorHelper {
     search: RefCell<Option<String>>,
     /// Whether this is the line's final redraw.
     is_ending: Cell<bool>,
+    /// Whether characters were appended without highlighting since the last redraw.
+    needs_redraw: Cell<bool>,
 }
 
 impl EditorHelper {
@@ -391,7 +394,12 @@ impl EditorHelper {
 
 impl Helper for EditorHelper {}
 
-impl Validator for EditorHelper {}
+impl Validator for EditorHelper {
+    fn validate(&self, _: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
+        // An empty message makes the editor redraw the line that it accepts.
+        Ok(ValidationResult::Valid(self.needs_redraw.take().then(String::new)))
+    }
+}
 
 impl Completer for EditorHelper {
     type Candidate = Pair;
@@ -483,6 +491,8 @@ impl Hinter for EditorHelper {
 
 impl Highlighter for EditorHelper {
     fn highlight<'l>(&self, line: &'l str, position: usize) -> Cow<'l, str> {
+        self.needs_redraw.set(false);
+
         // The final redraw prints the whole text, so that it ends up in the terminal's scrollback.
         let is_last = self.is_ending.get() && position == line.len();
         let window = self.window();
@@ -526,6 +536,11 @@ impl Highlighter for EditorHelper {
 
     fn highlight_char(&self, line: &str, position: usize, kind: CmdKind) -> bool {
         self.is_ending.set(kind == CmdKind::ForcedRefresh);
+        // Redrawing for each character of a paste would take quadratic time.
+        if kind == CmdKind::Other && position == line.len() && self.keys.is_in_burst() {
+            self.needs_redraw.set(true);
+            return false;
+        }
         self.has_colours || self.window().visible(line, position).is_some()
     }
 }

@@ -32,11 +32,14 @@ pub(super) struct SharedHistory {
     length: Cell<u64>,
     /// The entries that other shells added, oldest first.
     others: RefCell<Vec<String>>,
+    /// The last search for a prefix that has found nothing. Each typed character repeats it with a longer one.
+    miss: RefCell<Option<(String, usize, SearchDirection)>>,
 }
 
 impl SharedHistory {
     pub(super) fn new(own: MemHistory) -> Self {
-        Self { own, typed: 0, file: None, length: Cell::new(0), others: RefCell::default() }
+        let (length, others, miss) = Default::default();
+        Self { own, typed: 0, file: None, length, others, miss }
     }
 
     /// Reads the file again if it has changed.
@@ -100,7 +103,16 @@ impl History for SharedHistory {
         start: usize,
         direction: SearchDirection,
     ) -> Result<Option<SearchResult<'_>>> {
-        Ok(self.find((start, direction), &[], |text| text.starts_with(term).then_some(term.len())))
+        if let Some((prefix, from, way)) = &*self.miss.borrow()
+            && (*from, *way) == (start, direction)
+            && term.starts_with(prefix)
+        {
+            return Ok(None);
+        }
+        let found =
+            self.find((start, direction), &[], |text| text.starts_with(term).then_some(term.len()));
+        self.miss.replace(found.is_none().then(|| (term.to_owned(), start, direction)));
+        Ok(found)
     }
 
     fn get(&self, index: usize, direction: SearchDirection) -> Result<Option<SearchResult<'_>>> {
@@ -112,6 +124,7 @@ impl History for SharedHistory {
     }
 
     fn add_owned(&mut self, line: String) -> Result<bool> {
+        self.miss.take();
         self.own.add_owned(line).inspect(|is_added| self.typed += usize::from(*is_added))
     }
 
@@ -147,6 +160,7 @@ impl History for SharedHistory {
 
     /// A file that cannot be read counts as empty.
     fn load(&mut self, path: &Path) -> Result<()> {
+        self.miss.take();
         self.file = Some(path.to_owned());
         let entries = history::read(path).unwrap_or_default();
         entries.into_iter().try_for_each(|entry| self.own.add_owned(entry.text).map(drop))

@@ -914,3 +914,16 @@ fn a_signal_at_a_prompt_leaves_the_terminal_as_it_was() {
     signal_at_prompt(&command, "weak", &["TERM", "HUP"]);
     signal_at_prompt(&format!("{command} --user admin"), "Password for", &["INT", "TERM", "HUP"]);
 }
+
+#[test]
+fn a_line_that_arrives_at_once_is_not_redrawn_for_each_character() {
+    let home = home();
+    let server = Server::start(interactive_node);
+    let mut terminal = Terminal::start_with(&home, "NO_COLOR=", &server.address);
+    terminal.expect("weak> ");
+    terminal.type_keys(&format!("SELECT '{}' FROM t;\r", "a".repeat(1000)));
+    let drawn = terminal.expect("1 row");
+    let redraws = drawn.matches("SELECT").count();
+    assert!(redraws < 500, "{redraws}");
+    assert!(drawn.contains("FROM\x1b[0m"), "the accepted line is highlighted");
+}
