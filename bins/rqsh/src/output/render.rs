@@ -31,5 +31,6 @@ pub(crate) struct Viewport {
 
 /// The display width of a line, in terminal columns.
 pub(crate) fn width(text: &str) -> usize {
-    text.width()
+    let is_plain = text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
+    if is_plain { text.len() } else { text.width() }
 }

@@ -281,8 +281,9 @@ impl Table {
             fitted.push(lines.iter().flat_map(|line| self.fit(line, wanted)).collect::<Vec<_>>());
         }
         let height = fitted.iter().map(Vec::len).max().unwrap_or(1);
+        let mut line = String::new();
         for index in 0..height {
-            let mut line = String::from(frame.left);
+            frame.left.clone_into(&mut line);
             for (number, (lines, &wanted)) in fitted.iter().zip(widths).enumerate() {
                 if number > 0 {
                     line.push_str(frame.between);
