@@ -154,6 +154,7 @@ impl Shell {
             timings: self.options.timer != Timer::Off,
             raft_index: true,
             exact: true,
+            tagged_blobs: true,
             freshness: freshness.map_or_else(Default::default, Into::into),
             freshness_strict: freshness.is_some() && self.options.is_strict,
             ..Params::default()

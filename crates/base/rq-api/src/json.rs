@@ -3,6 +3,8 @@
 //! It writes only strings, numbers and indentation; callers are responsible for the order of values. It must not
 //! allocate per value.
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+
 /// What [`indent`] repeats per level.
 const INDENTATION: &[u8] = b"    ";
 
@@ -11,12 +13,14 @@ const INDENTATION: &[u8] = b"    ";
 pub(crate) fn write_string(out: &mut Vec<u8>, text: &[u8]) {
     out.reserve(text.len() + 2);
     out.push(b'"');
-    for chunk in text.utf8_chunks() {
-        write_escaped(out, chunk.valid().as_bytes());
-        for _ in chunk.invalid() {
-            out.extend_from_slice(b"\\ufffd");
-        }
+    // Unlike `utf8_chunks`, this checks many bytes at once.
+    let mut rest = text;
+    while let Err(error) = std::str::from_utf8(rest) {
+        write_escaped(out, &rest[..error.valid_up_to()]);
+        out.extend_from_slice(b"\\ufffd");
+        rest = &rest[error.valid_up_to() + 1..];
     }
+    write_escaped(out, rest);
     out.push(b'"');
 }
 
@@ -109,6 +113,16 @@ pub(crate) fn write_unsigned(out: &mut Vec<u8>, mut integer: u64) {
         }
     }
     out.extend_from_slice(&digits[start..]);
+}
+
+/// Writes bytes as a string in base64.
+pub(crate) fn write_base64(out: &mut Vec<u8>, bytes: &[u8]) {
+    out.push(b'"');
+    let start = out.len();
+    let length = base64::encoded_len(bytes.len(), true).expect("four thirds of a slice");
+    out.resize(start + length, 0);
+    STANDARD.encode_slice(bytes, &mut out[start..]).expect("the room was made for exactly this");
+    out.push(b'"');
 }
 
 /// Writes bytes as an array of integers.

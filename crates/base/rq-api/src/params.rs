@@ -36,6 +36,8 @@ pub struct Params {
     pub blob_array: bool,
     /// Return values as they are stored, without conversion to dates, booleans or text. BLOBs are arrays of integers.
     pub exact: bool,
+    /// BLOBs as `{"base64": "…"}`, instead of as `blob_array` or `exact` say. Older servers ignore it.
+    pub tagged_blobs: bool,
     /// Column names with the names of their tables.
     pub qualify_columns: bool,
     /// Report the index of the log entry.
@@ -189,6 +191,7 @@ impl Default for Params {
             associative: false,
             blob_array: false,
             exact: false,
+            tagged_blobs: false,
             qualify_columns: false,
             raft_index: false,
             noparse: false,
@@ -281,6 +284,7 @@ impl Params {
         self.associative = values.has("associative");
         self.blob_array = values.has("blob_array");
         self.exact = values.has("exact");
+        self.tagged_blobs = values.has("tagged_blobs");
         self.qualify_columns = values.has("qualify_columns");
         self.raft_index = values.has("raft_index");
         self.noparse = values.has("noparse");

@@ -2,6 +2,7 @@
 
 use std::{fmt, time::Duration};
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::{
     Deserialize,
     de::{Deserializer, MapAccess, SeqAccess, Visitor},
@@ -67,7 +68,7 @@ pub enum Cell {
     Real(f64),
     /// A text, or a date.
     Text(String),
-    /// A BLOB, if the request asked for them as arrays.
+    /// A BLOB, if the request asked for them as arrays or with tags.
     Blob(Vec<u8>),
 }
 
@@ -93,7 +94,7 @@ impl<'de> Visitor<'de> for CellVisitor {
     type Value = Cell;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("null, a boolean, a number, a string or an array of bytes")
+        formatter.write_str("null, a boolean, a number, a string or a BLOB")
     }
 
     fn visit_unit<E>(self) -> Result<Cell, E> {
@@ -127,8 +128,12 @@ impl<'de> Visitor<'de> for CellVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Cell, A::Error> {
-        match map.next_entry::<String, f64>()? {
-            Some((key, sign)) if key == "infinity" => Ok(Cell::Real(f64::INFINITY.copysign(sign))),
+        match map.next_key::<String>()?.as_deref() {
+            Some("infinity") => Ok(Cell::Real(f64::INFINITY.copysign(map.next_value()?))),
+            Some("base64") => {
+                let text: String = map.next_value()?;
+                STANDARD.decode(text).map(Cell::Blob).map_err(serde::de::Error::custom)
+            }
             _ => Err(serde::de::Error::invalid_type(serde::de::Unexpected::Map, &self)),
         }
     }
@@ -252,6 +257,7 @@ mod tests {
             r#"{"results":[{"columns":["a"],"types":["x"],"values":[[1,2]]}]}"#,
             r#"{"results":[{"columns":["a"],"types":["x"],"values":[[[256]]]}]}"#,
             r#"{"results":[{"columns":["a"],"types":["x"],"values":[[{}]]}]}"#,
+            r#"{"results":[{"columns":["a"],"types":["x"],"values":[[{"base64":"*"}]]}]}"#,
             r#"{"results":[]} trailing"#,
         ] {
             assert!(Received::decode(bad.as_bytes()).is_err(), "{bad}");

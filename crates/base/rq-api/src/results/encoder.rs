@@ -7,7 +7,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rq_sql::{Column, End, ErrorKind, Origin, ResultSink, SinkError, SqlError, ValueRef};
 
 use super::{
@@ -106,8 +105,10 @@ pub struct Unrepresentable {
 }
 
 /// Receives results and encodes them as they arrive.
+#[expect(clippy::struct_excessive_bools, reason = "each is independent of the others")]
 pub struct Results {
     options: Options,
+    tags_blobs: bool,
     limits: Limits,
     out: Vec<u8>,
     columns: Columns,
@@ -147,6 +148,7 @@ impl Results {
         out.extend_from_slice(OPENING);
         Self {
             options,
+            tags_blobs: false,
             limits,
             out,
             columns: Columns::default(),
@@ -169,6 +171,12 @@ impl Results {
     #[must_use]
     pub fn within(self, room: Arc<MemoryBudget>) -> Self {
         Self { share: Some(Share::new(room)), ..self }
+    }
+
+    /// Sets whether BLOBs are written as `{"base64":"…"}`, instead of as the options say.
+    #[must_use]
+    pub fn with_tagged_blobs(self, tags_blobs: bool) -> Self {
+        Self { tags_blobs, ..self }
     }
 
     /// Replaces the limits: the response may grow by `bytes` from here, in any number of rows.
@@ -332,7 +340,7 @@ impl Results {
 
     /// Writes encoded rows again, with the strings of the `changed` columns, which are sorted, as BLOBs.
     fn rewrite_rows(&mut self, mut rows: &[u8], changed: &[usize]) {
-        // The depth is 1 within a row, and 2 within an array of bytes.
+        // The depth is 1 within a row, and 2 within an array of bytes or a tagged BLOB.
         let mut depth = 0;
         let mut position = 0;
         while let Some(&byte) = rows.first() {
@@ -345,7 +353,7 @@ impl Results {
                 b',' if depth == 0 => position = 0,
                 b',' if depth == 1 => position += 1,
                 // A string before a colon is a key.
-                b'"' if !rest.starts_with(b":") => {
+                b'"' if depth == 1 && !rest.starts_with(b":") => {
                     let index = if self.options.associative {
                         self.columns.order()[position]
                     } else {
@@ -443,17 +451,14 @@ impl Results {
     fn write_blob(&mut self, blob: &[u8], textual: bool) {
         if textual && !self.options.exact {
             json::write_string(&mut self.out, blob);
+        } else if self.tags_blobs {
+            self.out.extend_from_slice(b"{\"base64\":");
+            json::write_base64(&mut self.out, blob);
+            self.out.push(b'}');
         } else if self.options.blob_array || self.options.exact {
             json::write_byte_array(&mut self.out, blob);
         } else {
-            self.out.push(b'"');
-            let start = self.out.len();
-            let length = base64::encoded_len(blob.len(), true).expect("four thirds of a slice");
-            self.out.resize(start + length, 0);
-            STANDARD
-                .encode_slice(blob, &mut self.out[start..])
-                .expect("the room was made for exactly this");
-            self.out.push(b'"');
+            json::write_base64(&mut self.out, blob);
         }
     }
 

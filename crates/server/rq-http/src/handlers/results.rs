@@ -120,7 +120,9 @@ pub(crate) fn encoder(call: &HttpCall<'_>, kind: RequestKind) -> Results {
         rows_max: if limits.result_rows_max == 0 { u64::MAX } else { limits.result_rows_max },
         bytes_max: if limits.result_bytes_max == 0 { usize::MAX } else { limits.result_bytes_max },
     };
-    Results::new(options, limits).within(Arc::clone(&call.service.response_memory))
+    Results::new(options, limits)
+        .with_tagged_blobs(params.tagged_blobs)
+        .within(Arc::clone(&call.service.response_memory))
 }
 
 /// The bytes of a response, which count towards the limit for all responses until they are sent.
