@@ -226,6 +226,9 @@ mod shell;
 /// Scripts for `sqlite3` do the same in `rqsh`, or are refused.
 mod sqlite3_scripts;
 
+/// Consecutive inserts of a script share requests, and have the effects of single ones.
+mod script_inserts;
+
 /// Signals to a command that has no code for them.
 mod signals;
 

@@ -18,6 +18,7 @@ use rq_api::{
     nodes::{Contact, Node},
     params::{Level, Params},
     results::stream::{self, Receiver, Tail},
+    status::Release,
 };
 use rq_client::{Client, Effect, Response, Statement};
 use rq_sync::lock;
@@ -64,6 +65,8 @@ pub(crate) struct Connection {
     members: Arc<Mutex<Members>>,
     /// The server program, once it is known.
     pub(crate) server: Option<Server>,
+    /// The release of the server, if it is rq and was asked for its name.
+    pub(crate) release: Option<Release>,
     /// What `.undo` can revert.
     pub(crate) own_writes: OwnWrites,
 }
@@ -103,6 +106,8 @@ pub(crate) struct ResponseInfo {
     pub(crate) served_by: Option<String>,
     /// The read level that was used, if reported.
     pub(crate) level: Option<String>,
+    /// Where the last string of the request has failed, in bytes, if reported.
+    pub(crate) failed_at: Option<usize>,
     /// Whether the request was sent as a write.
     pub(crate) was_write: bool,
     /// The fields of the response other than its results.
@@ -142,6 +147,7 @@ impl Connection {
             catches_interrupts: false,
             members,
             server: None,
+            release: None,
         })
     }
 
@@ -151,6 +157,7 @@ impl Connection {
         self.own_writes.clear();
         self.members = Arc::default();
         self.server = None;
+        self.release = None;
     }
 
     /// Assigns the latest writes to a statement or a command that has ended with `result`.
@@ -308,6 +315,7 @@ impl Connection {
         let mut info = ResponseInfo {
             served_by: header(headers::SERVED_BY),
             level: header(headers::LEVEL),
+            failed_at: header(headers::FAILED_AT).and_then(|offset| offset.parse().ok()),
             was_write: effect == Effect::Write,
             waited: began.elapsed(),
             ..ResponseInfo::default()

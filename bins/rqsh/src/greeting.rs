@@ -29,6 +29,7 @@ impl Connection {
             let response = self.wait(self.client().send(Request::get(paths::READYZ))).ok()?;
             let name = response.headers().get("server");
             let is_rq = name.is_some_and(|name| name.as_bytes().starts_with(b"rqd/"));
+            self.release = response.release();
             self.server = Some(if is_rq { Server::Rq } else { Server::Rqlite });
         }
         self.server

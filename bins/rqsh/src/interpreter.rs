@@ -20,6 +20,7 @@ use rq_terminal::{
 
 use crate::{
     catalog, exports, history,
+    inserts::{InsertStep, PendingInserts},
     log::Log,
     output::mode::Mode,
     script::{Item, ItemKind, ScriptParser},
@@ -107,9 +108,12 @@ impl Shell {
             return Err(Failure::new(Exit::Usage, message));
         }
         self.scripts.depth += 1;
-        let mut outcome = ScriptProgress { name, first: None, is_ended: false };
+        let mut outcome = ScriptProgress { name, ..ScriptProgress::default() };
         let outer = self.session.foreign_keys.script;
         let read = self.run_lines(&mut outcome, source, read_ahead);
+        // An unreadable line is reached only if the inserts before it do not end the script.
+        self.run_pending_inserts(&mut outcome);
+        let read = if outcome.is_ended { Ok(()) } else { read };
         let mut done = read.and(outcome.first.map_or(Ok(()), Err));
         // Without a prompt, the next script of the command line may complete a rebuild.
         if self.invocation.is_interactive && self.scripts.depth == 1 {
@@ -177,10 +181,20 @@ impl Shell {
             terminal::say(&notice);
         }
         self.review_script((read_ahead == ReadAhead::Full).then(|| source.text_ahead()))?;
-        let mut source = BufReader::new(source);
+        outcome.has_undo = has_undo(source.text_ahead().0);
+
+        let mut source = BufReader::with_capacity(Script::HEAD_BYTES, source);
         let mut script = ScriptParser::new(self.invocation.is_rqlite);
         let mut bytes = Vec::new();
         for number in 1.. {
+            // The writer of a pipe may wait for the effect of what it has sent.
+            if read_ahead == ReadAhead::Available && !source.buffer().contains(&b'\n') {
+                self.run_pending_inserts(outcome);
+                if outcome.is_ended {
+                    return Ok(());
+                }
+            }
+
             bytes.clear();
             let wrong = |reason: String| {
                 Failure::new(Exit::Usage, format!("{}:{number}: {reason}", outcome.name))
@@ -198,16 +212,43 @@ impl Shell {
                 return Err(exports::failed_dump(&format!("{name}:{number}")));
             }
             for item in script.push(line.strip_suffix('\n').unwrap_or(line)) {
-                self.run_item(outcome, &item);
+                self.run_or_defer(outcome, &item);
                 if outcome.is_ended {
                     return Ok(());
                 }
             }
         }
         if let Some(item) = script.finish() {
-            self.run_item(outcome, &item);
+            self.run_or_defer(outcome, &item);
         }
         Ok(())
+    }
+
+    /// Runs an item, unless it is an insert that may share its request with the next ones.
+    fn run_or_defer(&mut self, outcome: &mut ScriptProgress<'_>, item: &Item) {
+        let may_defer = !outcome.has_undo && self.may_combine_inserts();
+        if may_defer && outcome.inserts.try_add(item) {
+            return;
+        }
+        self.run_pending_inserts(outcome);
+        if !outcome.is_ended && !(may_defer && outcome.inserts.try_add(item)) {
+            self.run_item(outcome, item);
+        }
+    }
+
+    fn run_pending_inserts(&mut self, outcome: &mut ScriptProgress<'_>) {
+        let mut inserts = std::mem::take(&mut outcome.inserts);
+        while !outcome.is_ended
+            && let Some(step) = self.send_inserts(&mut inserts)
+        {
+            match step {
+                InsertStep::RunAlone(item) => self.run_item(outcome, item),
+                InsertStep::Ended(item, Err(failure)) if !outcome.name.is_empty() => {
+                    self.end_item(outcome, item, exports::judge_failure(&item.text, failure));
+                }
+                InsertStep::Ended(item, done) => self.end_item(outcome, item, done),
+            }
+        }
     }
 
     /// Runs a statement of the file `name`, which another program may have exported.
@@ -230,7 +271,7 @@ impl Shell {
         failure.exit.is_signal() || self.connection.is_interrupted()
     }
 
-    /// Runs one item of a script, and records whether the script continues.
+    /// Runs one item of a script.
     fn run_item(&mut self, outcome: &mut ScriptProgress<'_>, item: &Item) {
         self.scripts.line = item.line;
         let is_from_file =
@@ -243,6 +284,16 @@ impl Shell {
         } else {
             self.run(item)
         };
+        self.end_item(outcome, item, done);
+    }
+
+    /// Reports the result of an item, and records whether the script continues.
+    fn end_item(
+        &mut self,
+        outcome: &mut ScriptProgress<'_>,
+        item: &Item,
+        done: Result<(), Failure>,
+    ) {
         self.scripts.line = 1;
         let done = done.and_then(|()| match self.connection.is_interrupted() {
             // Ctrl-C came during a write, which was allowed to finish.
@@ -281,6 +332,12 @@ impl Shell {
         }
         outcome.is_ended |= self.scripts.exit_code.is_some();
     }
+}
+
+/// Whether a script has a line that may be `.undo`.
+fn has_undo(text: &[u8]) -> bool {
+    let text = std::str::from_utf8(text).unwrap_or_default();
+    text.lines().any(|line| line.trim_start().starts_with(".un"))
 }
 
 /// The writer of a pipe may wait for the results of a statement before it sends the next one.
@@ -328,9 +385,13 @@ fn unreadable(name: &str, line: usize, error: &io::Error) -> Failure {
 }
 
 /// The progress of a running script.
+#[derive(Default)]
 struct ScriptProgress<'a> {
     name: &'a str,
     /// The first failure. Its message is empty if it was already printed.
     first: Option<Failure>,
     is_ended: bool,
+    inserts: PendingInserts,
+    /// Whether each statement needs its own entry in the history, because the script undoes some.
+    has_undo: bool,
 }

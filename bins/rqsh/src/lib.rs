@@ -42,6 +42,7 @@ mod commit;
 mod confirm;
 mod drops;
 mod foreign_keys;
+mod inserts;
 mod interpreter;
 mod live;
 mod lookup;

@@ -13,12 +13,28 @@ pub(crate) struct OwnWrites {
     /// The number of the group, and the ID unless it is unknown.
     writes: VecDeque<(u64, Option<WriteId>)>,
     last_group: u64,
+    /// The groups whose write holds several statements of a script, in ascending order.
+    combined_groups: Vec<u64>,
 }
 
 impl OwnWrites {
     pub(crate) fn begin_group(&mut self) -> u64 {
         self.last_group += 1;
         self.last_group
+    }
+
+    /// Begins the group of a write that holds several statements.
+    pub(crate) fn begin_combined_group(&mut self) -> u64 {
+        let group = self.begin_group();
+        self.combined_groups.push(group);
+        group
+    }
+
+    /// Whether undoing the last group would revert more than one statement or command.
+    pub(crate) fn is_last_combined(&self) -> bool {
+        self.writes
+            .back()
+            .is_some_and(|(group, _)| self.combined_groups.binary_search(group).is_ok())
     }
 
     pub(crate) fn end_group(&mut self, group: u64, ids: impl Iterator<Item = Option<WriteId>>) {

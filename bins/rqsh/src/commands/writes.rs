@@ -52,6 +52,9 @@ pub(super) fn undo(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
                 format!("{reason}; find a write with .writes, and run .undo ID"),
             )
         };
+        if shell.connection.own_writes.is_last_combined() {
+            return Err(refuse("this shell's last write holds several INSERT statements"));
+        }
         args.ids = shell
             .connection
             .own_writes

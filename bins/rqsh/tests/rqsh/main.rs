@@ -22,6 +22,9 @@ mod profiles;
 /// Each output mode, compared with a golden file.
 mod modes;
 
+/// Inserts that share a request, on servers that fail or are older.
+mod inserts;
+
 /// The prompt on a terminal.
 mod prompt;
 mod pseudo_terminal;

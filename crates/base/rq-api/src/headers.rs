@@ -6,6 +6,8 @@ pub const VERSION: &str = "x-rqlite-version";
 pub const SERVED_BY: &str = "x-rqlite-served-by";
 /// The [code](crate::error::Code) of a failure, and whether the request had an effect.
 pub const ERROR: &str = "x-rq-error";
+/// If the last string of a request has several statements, and one has failed: the byte offset after those that succeeded.
+pub const FAILED_AT: &str = "x-rq-failed-at";
 /// Details of a failure that its body does not include.
 pub const DETAIL: &str = "x-rq-detail";
 /// A warning about a database that was loaded, percent-encoded. It may be repeated.

@@ -13,6 +13,7 @@
 //! - [`batch`]: whether a statement can run in batches of rows.
 //! - [`export`]: the statements with which other programs export a database.
 //! - [`foreign_keys`]: how rq's tools enforce foreign keys.
+//! - [`inserts`]: the consecutive inserts of a script that can share a request.
 //! - [`literal`]: values as SQL expressions.
 //! - [`messages`]: errors that another process recognizes by their text.
 //! - [`schema`]: the description of a table, the owners of shadow tables, and the comparison of
@@ -34,6 +35,7 @@ pub mod calls;
 pub mod classify;
 pub mod export;
 pub mod foreign_keys;
+pub mod inserts;
 pub mod literal;
 pub mod messages;
 pub mod parameters;

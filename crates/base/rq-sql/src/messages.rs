@@ -4,6 +4,10 @@ use std::fmt;
 
 use crate::ErrorKind;
 
+/// The error of a write that a user has cancelled. Its code is shared with other errors.
+pub const CANCELLED_WRITE: &str =
+    "not done: a user cancelled this write, or a long write that shared its log entry";
+
 /// Whether the error of a script is from a server that has rolled the whole script back. Only rq does
 /// that, and only rq gives a line number.
 pub fn is_script_rolled_back(message: &str) -> bool {

@@ -7,7 +7,7 @@
 //!    node's table. If another node has it, `forward` sends the whole request there.
 //! 3. `pipeline`, `cursor`, `v1` or `legacy` runs the request and writes the response with `encode`. They share
 //!    `batch`, which evaluates conditions and recognizes atomic batches, and `runner`, which binds `arguments` and runs
-//!    one statement. `failure` names the errors.
+//!    one statement. `sequence` runs a script in few requests. `failure` names the errors.
 //!
 //! # Invariants
 //! - A request that fails as a whole has changed nothing, and its baton stays valid. Only `/v1/execute` also reports
@@ -31,6 +31,7 @@ mod pipeline;
 mod proof;
 mod request;
 mod runner;
+mod sequence;
 mod service;
 mod streams;
 mod token;

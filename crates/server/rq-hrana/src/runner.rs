@@ -7,7 +7,6 @@ use rq_node::{
 };
 use rq_sql::{
     Column, End, ResultSink, SinkError, ValueRef,
-    split::statements,
     token::{TokenKind, tokens},
 };
 use tokio::{task::coop::consume_budget, time::Instant};
@@ -180,15 +179,6 @@ impl Runner<'_> {
         self.convert_outcome(outcome.map(|outcome| outcome.map_err(SessionError::Node)), writes)
     }
 
-    /// Runs a script up to its first error.
-    pub(crate) async fn sequence(&mut self, sql: &Sql) -> Result<(), HranaError> {
-        let script = self.text(sql)?.text().to_owned();
-        for segment in statements(&script).filter(|segment| !segment.is_empty) {
-            self.execute(&Stmt { want_rows: false, ..Stmt::new(segment.text) }, None).await?;
-        }
-        Ok(())
-    }
-
     /// Compiles a statement, and returns its columns.
     pub(crate) async fn describe(&mut self, sql: &str) -> Result<Vec<Column>, HranaError> {
         self.check_halted()?;
@@ -214,7 +204,8 @@ impl Runner<'_> {
         Err(HranaError::new("SQLITE_ABORT", format!("the transaction was aborted: {EXHAUSTED}")))
     }
 
-    fn check_halted(&mut self) -> Result<(), HranaError> {
+    /// Fails if no further statement may run.
+    pub(crate) fn check_halted(&mut self) -> Result<(), HranaError> {
         let Context { deadline, halt_error, .. } = &mut self.context;
         if halt_error.is_none() && deadline.is_some_and(|deadline| deadline <= Instant::now()) {
             let message = "not run: the request has reached its time limit (-limit-request-time)";
@@ -225,7 +216,7 @@ impl Runner<'_> {
 
     /// Converts the outcome of a call, which is `None` if it was interrupted. `commits` says whether the call may have
     /// a permanent effect.
-    fn convert_outcome<T>(
+    pub(crate) fn convert_outcome<T>(
         &mut self,
         outcome: Option<Result<T, SessionError>>,
         commits: bool,
@@ -244,7 +235,10 @@ impl Runner<'_> {
 }
 
 /// Awaits a future; `None` if the deadline passes first.
-async fn with_deadline<T>(deadline: Option<Instant>, future: impl Future<Output = T>) -> Option<T> {
+pub(crate) async fn with_deadline<T>(
+    deadline: Option<Instant>,
+    future: impl Future<Output = T>,
+) -> Option<T> {
     match deadline {
         Some(deadline) => tokio::time::timeout_at(deadline, future).await.ok(),
         None => Some(future.await),

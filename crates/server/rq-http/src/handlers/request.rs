@@ -5,7 +5,11 @@ use std::time::Duration;
 use http::Method;
 use rq_api::headers;
 use rq_node::{AcceptedRequest, Error, Level, Node, Request, RequestKind, Route};
-use rq_sql::Statement;
+use rq_sql::{
+    Statement,
+    classify::{begins_with, mentions},
+    split,
+};
 
 use crate::{
     handlers::{
@@ -58,18 +62,26 @@ pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
             Unit::of(call.params.transaction, &statements)
         }
     };
+    let has_offsets = unit == Unit::Statements && statements.last().is_some_and(has_offsets);
     let accepted = match node.run(request(call, kind, statements), &call.route()).await {
         Ok(accepted) => accepted,
         Err(error) => return error::json_reply(call, &error),
     };
     let summary = ExecutionSummary::served(accepted.served.clone(), kind, unit);
     let written = summary.index.filter(|_| unit != Unit::Reads);
+    let failed_at = if has_offsets { accepted.failed_at() } else { None };
     let reply = match accepted.write_results(&mut results).await {
-        Ok(None) => results::reply(call, results, summary),
+        Ok(None) => Reply { failed_at, ..results::reply(call, results, summary) },
         Ok(Some(read)) => long_read::reply(call, read, results, summary, None).await,
         Err(error) => return error::json_reply(call, &error),
     };
     archived::wait(call, written, reply).await
+}
+
+/// Whether the node knows where a string fails. It splits the request at each VACUUM, and loses the offsets.
+fn has_offsets(string: &Statement) -> bool {
+    !mentions(&string.sql, "vacuum")
+        || !split::statements(&string.sql).any(|segment| begins_with(segment.text, &["vacuum"]))
 }
 
 /// Runs a query whose results may have any size.

@@ -81,6 +81,8 @@ pub(crate) struct Reply {
     pub(crate) location: Option<String>,
     /// The value of `X-Rq-Error`.
     pub(crate) error: Option<String>,
+    /// The value of `X-Rq-Failed-At`.
+    pub(crate) failed_at: Option<usize>,
     /// The value of `X-Rq-Write`.
     pub(crate) writes: Option<String>,
     /// The value of `X-Rq-Detail`: details about an error whose body must stay unchanged, because clients compare it.
@@ -111,6 +113,7 @@ impl Reply {
             retry_after: None,
             location: None,
             error: None,
+            failed_at: None,
             writes: None,
             detail: None,
             headers: &[],
@@ -259,6 +262,9 @@ impl CommonHeaders {
         }
         if let Some(level) = reply.level {
             headers.insert(X_RQ_LEVEL, HeaderValue::from_static(level.name()));
+        }
+        if let Some(offset) = reply.failed_at {
+            headers.insert(rq_api::headers::FAILED_AT, HeaderValue::from(offset));
         }
         if let Some(seconds) = reply.retry_after {
             headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));

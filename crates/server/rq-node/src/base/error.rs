@@ -63,7 +63,7 @@ pub enum Error {
         cause: String,
     },
     /// A user has cancelled the log entry with this write.
-    #[error("not done: a user cancelled this write, or a long write that shared its log entry")]
+    #[error("{}", rq_sql::messages::CANCELLED_WRITE)]
     Cancelled,
     /// The index a read waits for was not applied in time.
     #[error("index {index}: timeout waiting for fsm")]

@@ -5,6 +5,7 @@ mod clients;
 mod cursors;
 mod migrations;
 mod revalidation;
+mod sequences;
 mod statements;
 mod streams;
 

@@ -56,6 +56,14 @@ impl AcceptedRequest<'_> {
         Self { served, stage: Stage::Done(results) }
     }
 
+    /// If the last string of a write has failed, the offset in it after the statements that succeeded.
+    /// A VACUUM in that string makes the offset meaningless.
+    pub fn failed_at(&self) -> Option<usize> {
+        let Stage::Done(results) = &self.stage else { return None };
+        let last = results.last()?;
+        matches!(last.outcome, rq_sql::Outcome::Error(_)).then_some(last.failed_at)
+    }
+
     /// Writes the results to `sink`. Those of a write are already known; a read runs now. If a read takes long, leaves
     /// `sink` empty and returns the read, to be run on a blocking thread.
     ///

@@ -65,6 +65,48 @@ impl Session {
         Ok(AtomicOutcome::Results(results.into_iter().map(TryInto::try_into).collect()))
     }
 
+    /// Like [`Self::execute_atomically`], but discards the results. Returns `false`, and leaves the
+    /// session as it was, if a statement fails or has a large result.
+    ///
+    /// # Errors
+    /// The request as a whole failed.
+    #[crate::boxed]
+    pub async fn try_commit(
+        &mut self,
+        statements: Vec<SessionStatement>,
+        caller: &Caller,
+    ) -> Result<bool, Error> {
+        let before = (self.state, self.settings.clone());
+        let outcome = self.execute_atomically(statements, caller).await?;
+        if matches!(&outcome, AtomicOutcome::Results(results) if results.iter().all(Result::is_ok))
+        {
+            return Ok(true);
+        }
+        (self.state, self.settings) = before;
+        Ok(false)
+    }
+
+    /// Runs the writes of a text in one request, each as its own transaction, up to the first error.
+    /// No transaction may be open.
+    ///
+    /// # Errors
+    /// The offset after the statements that succeeded, and the error of the next one or of the whole request.
+    #[crate::boxed]
+    pub async fn execute_each(
+        &mut self,
+        text: String,
+        caller: &Caller,
+    ) -> Result<(), (usize, SessionError)> {
+        self.has_failed_commit = false;
+        if !caller.may_write {
+            return Err((0, may_not_write()));
+        }
+        let request = self.request(vec![Statement::new(text)], true, caller);
+        let results = self.collect(request, caller).await.map_err(|error| (0, error.into()))?;
+        let offset = results.last().map_or(0, |last| last.failed_at);
+        last_result(results).map(drop).map_err(|error| (offset, error))
+    }
+
     /// Runs a statement as a transaction of its own. Takes `sink` if it passes rows to it.
     pub(super) async fn run_autocommit(
         &mut self,
