@@ -23,7 +23,7 @@ use crate::{
     apply::writer::Writer,
     connection::{Access, PAGE_SIZE, VfsConnection, name_at, open_copy, open_copy_through, uri},
     copy::dump::{self, DumpError},
-    copy::indexes::{Sums, sums_of_indexes, sums_of_rows},
+    copy::indexes::{Sums, ordinary_tables, sums_of_indexes, sums_of_rows},
     copy::integrity::CheckReport,
     copy::read_ahead::ReadAhead,
     copy::script::{ScriptError, run_script},
@@ -278,7 +278,11 @@ fn checksum_tables(
     let watched =
         connection.progress_handler(100_000, Some(move || is_damaged.load(Ordering::Relaxed)));
     watched.map_err(|error| AdoptError::Sqlite(error.to_string()))?;
-    Ok(tables.iter().map(|table| sums(&connection, table).ok().flatten()).collect())
+
+    // After any error, SQLite's own check examines the table.
+    let ordinary = ordinary_tables(&connection).unwrap_or_default();
+    let sum = |table| sums(&connection, ordinary.get::<String>(table)?).ok()?;
+    Ok(tables.iter().map(sum).collect())
 }
 
 /// Checks one table. If its schema names something that is missing here, its rows are at least read.

@@ -5,7 +5,7 @@
 //! must also be in order, or SQLite would not find them. Unusual indexes, and any that seem wrong, are left to SQLite's
 //! check.
 
-use std::cmp::Ordering;
+use std::{cmp::Ordering, collections::HashSet};
 
 use rq_sql::{Value, ValueRef};
 use rusqlite::Connection;
@@ -48,7 +48,18 @@ enum Collation {
 /// Otherwise, and for `None`, SQLite must check them.
 pub(super) type Sums = Option<Vec<u128>>;
 
-/// Sums up the entries that each index has.
+/// The tables that can be summed up: all but virtual tables and those WITHOUT ROWID. SQLite visits every table to list
+/// even one, so they are listed once.
+pub(super) fn ordinary_tables(connection: &Connection) -> Result<HashSet<String>, SqliteError> {
+    let mut list = connection.prepare(
+        "SELECT name FROM pragma_table_list
+         WHERE schema = 'main' AND type IN ('table', 'shadow') AND NOT wr",
+    )?;
+    let names = list.query_map([], |row| row.get(0))?;
+    Ok(names.collect::<Result<_, _>>()?)
+}
+
+/// Sums up the entries that each index of one of the [`ordinary_tables`] has.
 pub(super) fn sums_of_indexes(connection: &Connection, table: &str) -> Result<Sums, SqliteError> {
     let Some(rowid_name) = rowid_name(connection, table)? else { return Ok(None) };
     let Some(indexes) = indexes(connection, table)? else { return Ok(None) };
@@ -67,7 +78,7 @@ pub(super) fn sums_of_rows(connection: &Connection, table: &str) -> Result<Sums,
     let Some(indexes) = indexes(connection, table)? else { return Ok(None) };
     let mut sums = vec![0_u128; indexes.len()];
     let last = "SELECT name FROM pragma_table_xinfo(?1) ORDER BY cid DESC LIMIT 1";
-    let last: String = connection.query_row(last, [table], |row| row.get(0))?;
+    let last: String = connection.prepare_cached(last)?.query_row([table], |row| row.get(0))?;
     let mut columns: Vec<_> = indexes.iter().map(|index| index.columns(rowid_name)).collect();
     // As in `PRAGMA quick_check`, this makes SQLite parse and check the whole header of each record.
     columns.push(format!("typeof({})", rq_sql::quote_identifier(&last)));
@@ -85,14 +96,10 @@ pub(super) fn sums_of_rows(connection: &Connection, table: &str) -> Result<Sums,
     Ok(Some(sums))
 }
 
-/// The name of a table's rowid; `None` if the table is virtual, WITHOUT ROWID or has generated columns.
+/// The name of an ordinary table's rowid; `None` if the table has generated columns.
 fn rowid_name(connection: &Connection, table: &str) -> Result<Option<&'static str>, SqliteError> {
-    let ordinary = "SELECT count(*) FROM pragma_table_list(?1)
-        WHERE schema = 'main' AND type IN ('table', 'shadow') AND NOT wr";
-    if connection.query_row(ordinary, [table], |row| row.get::<_, i64>(0))? != 1 {
-        return Ok(None);
-    }
-    let mut columns = connection.prepare("SELECT name, hidden FROM pragma_table_xinfo(?1)")?;
+    let mut columns =
+        connection.prepare_cached("SELECT name, hidden FROM pragma_table_xinfo(?1)")?;
     let columns = columns.query_map([table], |row| Ok((row.get(0)?, row.get(1)?)))?;
     let columns = columns.collect::<Result<Vec<(String, i64)>, _>>()?;
     if columns.iter().any(|(_, hidden)| *hidden != 0) {
@@ -105,7 +112,7 @@ fn rowid_name(connection: &Connection, table: &str) -> Result<Option<&'static st
 
 /// The indexes of a table; `None` if one is partial, has an expression or an unknown collation.
 fn indexes(connection: &Connection, table: &str) -> Result<Option<Vec<Index>>, SqliteError> {
-    let mut list = connection.prepare(
+    let mut list = connection.prepare_cached(
         "SELECT list.name, list.\"unique\", list.partial, part.name, part.\"desc\", part.coll
          FROM pragma_index_list(?1) AS list, pragma_index_xinfo(list.name) AS part
          WHERE part.key ORDER BY list.seq, part.seqno",
@@ -265,6 +272,9 @@ mod tests {
             )
             .unwrap();
         let is_sound = |table| {
+            if !ordinary_tables(&database).unwrap().contains(table) {
+                return false;
+            }
             let rows = sums_of_rows(&database, table).unwrap();
             rows.is_some() && rows == sums_of_indexes(&database, table).unwrap()
         };
