@@ -82,7 +82,7 @@ pub(super) struct ColumnStats {
     pub(super) blobs: usize,
     /// Strings that are not numbers.
     pub(super) strings: Tally,
-    /// The number of strings that are numbers with a currency or percent sign.
+    /// The number of strings that are numbers with a currency or percent sign, up to the first that is not.
     pub(super) amounts: usize,
     /// Numbers that would change if stored as numbers, like 007 and +49.
     pub(super) codes: Tally,
@@ -200,7 +200,7 @@ impl ColumnStats {
             return self.note_digits(text, line);
         }
         let Some(reading) = number::read(text) else {
-            self.amounts += usize::from(is_amount(text));
+            self.amounts += usize::from(self.amounts == self.strings.count && is_amount(text));
             return self.note_string(whole, line);
         };
         self.numbers += 1;
