@@ -560,9 +560,10 @@ fn the_shell_works_through_any_node_and_survives_a_failover() {
     assert!(code == 5 && stderr.contains("node 1 did not respond"), "{code} {stderr}");
     nodes[1].kill();
     // If the last node accepts this write, it waits 30 s for a quorum to learn the outcome.
+    // The timeout may also end the read of the foreign keys, which precedes the write.
     let (code, _, stderr) =
         rqsh(&nodes, &["--timeout", "3s", "-c", "INSERT INTO t VALUES (3)"], "");
-    assert!(matches!(code, 6 | 7), "{code}: {stderr}");
+    assert!(matches!(code, 6 | 7 | 124), "{code}: {stderr}");
     wait("the last node still has a leader", || nodes[2].get("/readyz").status == 503);
     let (code, _, stderr) = rqsh(&nodes, &["-c", "INSERT INTO t VALUES (4)"], "");
     assert_eq!(code, 6, "{stderr}");
