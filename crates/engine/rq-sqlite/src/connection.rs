@@ -160,7 +160,8 @@ fn size_writer_cache(writer: &Connection) -> Result<(), SqliteError> {
 }
 
 /// Chooses whether changed pages go to the WAL as soon as they fill the cache. Otherwise they displace the interior pages,
-/// which each further statement reads again. Only for work that is rolled back, because spills then depend on the cache.
+/// which each further statement reads again. Spills then depend on what was cached before, which affects no result
+/// from rules 10 on.
 ///
 /// # Errors
 /// SQLite reports an error.

@@ -23,8 +23,10 @@ use crate::{
     apply::plan::{Plan, Stop},
     apply::session::WriterConnection,
     apply::space::SpaceCounter,
+    connection::set_early_spill,
     entry::{Budget, RequestOutcome, Settings},
     error::SqliteError,
+    rules::RULES_11,
     schema_memory,
     statement::{prepared::PreparedStatement, text::SqlText},
 };
@@ -39,7 +41,12 @@ pub(super) fn run_entry(
     plan: &mut Plan,
     undo: &UndoEntry,
 ) -> Result<Vec<RequestOutcome>, Stop> {
-    let reason = match run(session, undo, 1) {
+    // An undo has a statement for each row, so it needs the interior pages in the cache.
+    set_early_spill(session.connection(), session.rules() >= RULES_11)?;
+    let result = run(session, undo, 1);
+    set_early_spill(session.connection(), false)?;
+
+    let reason = match result {
         Ok(result) if result.is_clean() => {
             session.schema_gauge.set(schema_memory::estimate(session.connection())?);
             return Ok(vec![RequestOutcome::default()]);
