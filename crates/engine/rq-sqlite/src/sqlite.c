@@ -103,6 +103,26 @@ void rq_unload_schema(sqlite3 *db){
   sqlite3ResetAllSchemasOfConnection(db);
 }
 
+/* A number that changes whenever SQLite discards the schema of the main database, or adds sqlite_sequence to it. */
+sqlite3_int64 rq_schema_generation(sqlite3 *db){
+  Schema *schema = db->aDb[0].pSchema;
+  return 2*(sqlite3_int64)schema->iGeneration + (schema->pSeqTab!=0);
+}
+
+/* Forgets that the transaction has changed the schema, as a reload does, so that a later ROLLBACK TO keeps the schema. */
+void rq_forget_schema_change(sqlite3 *db){
+  sqlite3CommitInternalChanges(db);
+}
+
+/* Disconnects a virtual table of the main database, which drops its caches. No statement may be running. */
+void rq_disconnect(sqlite3 *db, const char *table){
+  Table *found;
+  sqlite3_mutex_enter(db->mutex);
+  found = sqlite3FindTable(db, table, "main");
+  if( found!=0 && IsVirtual(found) ) sqlite3VtabDisconnect(db, found);
+  sqlite3_mutex_leave(db->mutex);
+}
+
 /* Increments the schema version of the main database, as OP_SetCookie does. A write transaction must be open. */
 int rq_raise_schema_version(sqlite3 *db){
   u32 version = 0;

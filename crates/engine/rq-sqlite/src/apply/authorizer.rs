@@ -10,7 +10,7 @@ use std::{
     collections::HashSet,
     sync::{
         Arc, Mutex, MutexGuard,
-        atomic::{AtomicU8, Ordering},
+        atomic::{AtomicBool, AtomicU8, Ordering},
     },
 };
 
@@ -64,6 +64,9 @@ pub(crate) struct Authorizer {
     phase: AtomicU8,
     database_settings: Mutex<DatabaseSettings>,
     observations: Mutex<Observations>,
+    /// Whether SQL other than a client's has written the statistics, as a trigger can on a table in
+    /// which an extension's virtual table stores its rows at the commit.
+    has_written_statistics: AtomicBool,
     /// The names of the schema's virtual tables, in lower case.
     virtual_tables: Mutex<HashSet<String>>,
     /// The modules of extensions, in lower case.
@@ -94,6 +97,7 @@ impl Authorizer {
             phase: AtomicU8::new(Phase::Internal as u8),
             database_settings: Mutex::new(database_settings),
             observations: Mutex::default(),
+            has_written_statistics: AtomicBool::new(false),
             virtual_tables: Mutex::default(),
             modules: Mutex::default(),
             other_functions: allowed::other_functions(writer)?,
@@ -130,6 +134,11 @@ impl Authorizer {
         *lock(&self.virtual_tables) = names.iter().map(|name| name.to_ascii_lowercase()).collect();
     }
 
+    /// Whether SQL other than a client's may have written the statistics since the last call.
+    pub(crate) fn take_written_statistics(&self) -> bool {
+        self.has_written_statistics.swap(false, Ordering::Relaxed)
+    }
+
     /// Also allows clients to create virtual tables with these modules.
     pub(crate) fn allow_modules(&self, names: impl IntoIterator<Item = String>) {
         lock(&self.modules).extend(names);
@@ -157,6 +166,9 @@ impl Authorizer {
             return Authorization::Deny;
         }
         if phase == Phase::Internal as u8 {
+            if writes_statistics(&context.action) {
+                self.has_written_statistics.store(true, Ordering::Relaxed);
+            }
             return Authorization::Allow;
         }
         let now = *lock(&self.database_settings);
@@ -280,6 +292,7 @@ fn check_client(
         _ => check_common(context, facts, now)?,
     }
     describe_schema(&context.action, facts);
+    describe_creation(&context.action, facts);
     describe_drop(context, facts);
     describe_column(context, facts);
     Ok(Authorization::Allow)
@@ -428,6 +441,20 @@ fn describe_column(context: &AuthContext<'_>, facts: &mut StatementFacts) {
     }
 }
 
+/// Records whether a statement creates an object. SQLite's own, which `ANALYZE` creates, do not count.
+fn describe_creation(action: &AuthAction<'_>, facts: &mut StatementFacts) {
+    if let AuthAction::CreateTable { table_name: name }
+    | AuthAction::CreateIndex { index_name: name, .. }
+    | AuthAction::CreateView { view_name: name }
+    | AuthAction::CreateTrigger { trigger_name: name, .. } = action
+    {
+        facts.creates_object |= !name.starts_with("sqlite_");
+    }
+    if let AuthAction::CreateIndex { table_name, .. } = action {
+        facts.indexed_table = Some((*table_name).to_owned());
+    }
+}
+
 /// Records what a statement drops. SQLite names a table before its triggers.
 fn describe_drop(context: &AuthContext<'_>, facts: &mut StatementFacts) {
     let (kind, name) = match context.action {
@@ -480,14 +507,17 @@ fn describe_schema(action: &AuthAction<'_>, facts: &mut StatementFacts) {
         | AuthAction::AlterTable { .. }
         | AuthAction::Analyze { .. }
         | AuthAction::Reindex { .. } => facts.record_schema_effect(Schema::Definition),
+        _ if writes_statistics(action) => facts.record_schema_effect(Schema::Statistics),
+        _ => {}
+    }
+}
+
+fn writes_statistics(action: &AuthAction<'_>) -> bool {
+    match action {
         AuthAction::Insert { table_name }
         | AuthAction::Update { table_name, .. }
-        | AuthAction::Delete { table_name }
-            if is_statistics(table_name) =>
-        {
-            facts.record_schema_effect(Schema::Statistics);
-        }
-        _ => {}
+        | AuthAction::Delete { table_name } => is_statistics(table_name),
+        _ => false,
     }
 }
 
@@ -507,4 +537,27 @@ fn is_statistics(table: &str) -> bool {
 
 fn is_among(names: &[&str], name: &str) -> bool {
     names.iter().any(|candidate| candidate.eq_ignore_ascii_case(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{connection::database_settings, testing::BareDatabase};
+
+    #[test]
+    fn statistics_that_internal_statements_write_are_noticed_once() {
+        let mut bare = BareDatabase::with(
+            "CREATE TABLE store (a); ANALYZE;
+             CREATE TRIGGER hidden AFTER INSERT ON store BEGIN DELETE FROM sqlite_stat1; END",
+        );
+        let connection = &mut bare.parts.writer.connection;
+        let settings = database_settings(connection).unwrap();
+        let authorizer = Authorizer::install(connection, settings).unwrap();
+
+        connection.execute_batch("DELETE FROM store").unwrap();
+        assert!(!authorizer.take_written_statistics());
+        connection.execute_batch("INSERT INTO store VALUES (1)").unwrap();
+        assert!(authorizer.take_written_statistics());
+        assert!(!authorizer.take_written_statistics());
+    }
 }

@@ -632,7 +632,7 @@ impl<'a> Execution<'a> {
         self.steps_left = self.steps_left.saturating_sub(observations.steps_used);
         facts.record_schema_effect(observations.schema);
         if facts.schema != Schema::Untouched {
-            self.session.schema_changed();
+            self.session.schema_changed_by(facts);
         }
         if probe.is_some() {
             self.session.unwatch_inserts();

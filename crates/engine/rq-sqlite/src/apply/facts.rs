@@ -29,6 +29,10 @@ pub(crate) struct StatementFacts {
     pub(crate) writes_schema_table: bool,
     /// The table that the statement creates, unless it is temporary.
     pub(crate) creates_table: Option<String>,
+    /// Whether the statement creates an ordinary table, an index, a view or a trigger that it names.
+    pub(crate) creates_object: bool,
+    /// The table on which the statement creates an index.
+    pub(crate) indexed_table: Option<String>,
     /// Whether the statement is an ANALYZE of at least one table.
     pub(crate) analyzes: bool,
     /// Whether the statement alters a table.
@@ -126,6 +130,11 @@ impl StatementFacts {
     /// key action), so that a changed row may not be an inserted one.
     pub(crate) fn may_update_instead(&self) -> bool {
         self.insert.is_some() && self.updates
+    }
+
+    /// Whether the statement leaves the existing objects of the schema alone, and adds one to the main database.
+    pub(crate) fn only_adds_object(&self) -> bool {
+        self.creates_object && !self.temporary
     }
 
     /// The table that the statement creates with the columns of a SELECT.

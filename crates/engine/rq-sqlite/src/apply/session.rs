@@ -4,6 +4,7 @@
 //! behaves like one opened just now (schema, statistics, counters, settings), so that no result depends on its history.
 
 mod client_statement;
+mod parsed_schema;
 mod savepoints;
 mod schema;
 mod schema_size;
@@ -17,9 +18,7 @@ use rq_sql::SqlError;
 use rusqlite::{Connection, config::DbConfig};
 
 pub(crate) use self::{client_statement::InsertProbe, schema::OPTIMIZE_ANALYSIS_LIMIT};
-use self::{
-    schema::connect_virtual_tables, schema_size::SchemaSize, statistics::StatisticsBaseline,
-};
+use self::{parsed_schema::ParsedSchema, schema_size::SchemaSize, statistics::StatisticsBaseline};
 use crate::{
     apply::authorizer::Authorizer,
     apply::budget::{PageLimit, StepBudget},
@@ -81,6 +80,9 @@ pub(crate) struct WriterConnection {
     /// Whether the connection's cached schema or statistics may differ from what a new connection would read. If so,
     /// they are reloaded when the next request starts.
     schema_is_stale: bool,
+    /// The cached schema, as long as a reload may not have to parse it again.
+    parsed: Option<ParsedSchema>,
+    schema_parses: u64,
     /// Whether a statement has used a virtual table since the schema was loaded.
     virtual_tables_are_warm: bool,
     /// Whether the current transaction changed the schema, so that a rollback makes the cached schema stale.
@@ -162,7 +164,8 @@ impl WriterConnection {
         let authorizer = Authorizer::install(&mut connection, now)?;
         let steps = StepBudget::install(&mut connection)?;
         let enforced = connection.db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY)?;
-        authorizer.set_virtual_tables(&connect_virtual_tables(&connection)?);
+        let parsed = ParsedSchema::load(&connection)?;
+        authorizer.set_virtual_tables(&parsed.virtual_tables);
         schema_gauge.set(schema_memory::estimate(&connection)?);
         let page_size: u32 = connection.pragma_query_value(None, "page_size", |row| row.get(0))?;
         Ok(Self {
@@ -189,6 +192,8 @@ impl WriterConnection {
             foreign_keys: ForeignKeys { enforced, deferred: false },
             changes,
             schema_is_stale: false,
+            parsed: Some(parsed),
+            schema_parses: 0,
             virtual_tables_are_warm: false,
             transaction_touched_schema: false,
             has_committed_schema_change: false,
@@ -230,8 +235,9 @@ impl WriterConnection {
     fn reset_for_entry(&mut self) {
         self.schema_is_stale |= self.virtual_tables_are_warm;
         // Reads, PRAGMAs and dry runs open the temporary database too, and its header outlives its tables.
-        self.schema_is_stale |=
-            self.rules >= RULES_5 && functions::reset_temporary(&self.connection);
+        if self.rules >= RULES_5 && functions::reset_temporary(&self.connection) {
+            self.require_parsing();
+        }
         self.transaction_touched_schema = false;
         self.changes.clear();
         self.ids.get_mut().discard_all_requests();
@@ -252,7 +258,7 @@ impl WriterConnection {
             // next commit.
             let emptied = self.connection.execute_batch("PRAGMA temp_store=2; PRAGMA temp_store=1");
             self.had_temporary = emptied.is_err();
-            self.schema_is_stale = true;
+            self.require_parsing();
         }
         Ok(())
     }
@@ -287,7 +293,9 @@ impl WriterConnection {
         if self.is_in_transaction() {
             run(&mut self.internal.rollback)?;
         }
-        self.schema_is_stale |= self.transaction_touched_schema;
+        if self.transaction_touched_schema {
+            self.require_parsing();
+        }
         self.transaction_touched_schema = false;
         self.has_temporary = false;
         self.restore_settings()?;

@@ -250,6 +250,11 @@ impl Writer {
         self.session.entry_cost
     }
 
+    /// How often the writer has parsed the schema again since it was opened.
+    pub fn schema_parses(&self) -> u64 {
+        self.session.schema_parses()
+    }
+
     /// The entries that are recorded as skipped, including future ones. The caller applies them as empty batches.
     pub fn skips(&self) -> Skips {
         self.metadata.skips()

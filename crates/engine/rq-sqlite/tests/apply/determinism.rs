@@ -285,7 +285,7 @@ impl Run {
     }
 }
 
-fn without_times(mut applied: Applied) -> Applied {
+pub(crate) fn without_times(mut applied: Applied) -> Applied {
     for request in &mut applied.requests {
         for result in &mut request.results {
             result.elapsed = std::time::Duration::ZERO;

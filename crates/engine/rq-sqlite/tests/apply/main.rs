@@ -30,3 +30,4 @@ mod shrink;
 mod space;
 mod statistics;
 mod undo;
+mod warm;

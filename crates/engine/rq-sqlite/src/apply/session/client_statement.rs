@@ -19,7 +19,7 @@ use crate::{
     memory::{self, Account, Charge},
     meter,
     prng::DeterministicRandom,
-    rules::{RULES_6, RULES_8},
+    rules::{RULES_6, RULES_8, RULES_11},
     statement::complexity::CompileLimit,
     statement::prepared::PreparedStatement,
     statement::text::SqlText,
@@ -77,6 +77,15 @@ impl WriterConnection {
         if pragma == Some(Pragma::Alters) {
             self.record_settings_change();
         }
+
+        // Compiling CREATE INDEX changes the estimates of its table, so the next entry needs a reload.
+        if let Ok(statement) = &compiled
+            && let Some(table) = &statement.facts.indexed_table
+            && self.rules >= RULES_11
+        {
+            self.warm_virtual_tables();
+            self.parsed.iter_mut().for_each(|parsed| parsed.record_index_on(table));
+        }
         compiled
     }
 
@@ -94,8 +103,7 @@ impl WriterConnection {
                 self.statements.put(statement, sql);
             }
         } else {
-            drop(statement);
-            self.schema_changed();
+            self.schema_changed_by(&statement.facts);
         }
     }
 

@@ -1,14 +1,12 @@
 //! Keeps the writer's cached schema and statistics equal to what a new connection would read.
 
-use rusqlite::Connection;
-
-use super::WriterConnection;
+use super::{WriterConnection, parsed_schema::ParsedSchema};
 use crate::{
-    connection::{database_settings, name_at},
-    error::{LocalKind, SqliteError},
-    rules::{PLAIN_SQL, RULES_6},
+    apply::facts::StatementFacts,
+    connection::database_settings,
+    error::SqliteError,
+    rules::{PLAIN_SQL, RULES_6, RULES_11},
     statement::pragma::DatabaseSettings,
-    statement::prepared::PreparedStatement,
 };
 
 /// How many rows of an index [`Maintenance::Optimize`](crate::Maintenance::Optimize) reads for each estimate: enough for a good plan, while the
@@ -51,8 +49,33 @@ impl WriterConnection {
     pub(crate) fn schema_changed(&mut self) {
         self.tree_versions.record_unknown_write();
         self.statements.clear();
-        self.schema_is_stale = true;
+        self.require_parsing();
         self.transaction_touched_schema = true;
+    }
+
+    /// Records that a client's statement may have changed the schema or the statistics.
+    pub(crate) fn schema_changed_by(&mut self, facts: &StatementFacts) {
+        let has_own_state = self.is_altered || self.has_temporary || self.had_temporary;
+        let parsed = self.parsed.take();
+        self.schema_changed();
+        if let Some(mut parsed) = parsed
+            && facts.only_adds_object()
+            && !has_own_state
+        {
+            parsed.has_additions = true;
+            self.parsed = Some(parsed);
+        }
+    }
+
+    /// Makes the next request start by parsing the schema.
+    pub(super) fn require_parsing(&mut self) {
+        self.schema_is_stale = true;
+        self.parsed = None;
+    }
+
+    /// How often the schema has been parsed again since the connection was opened.
+    pub(crate) fn schema_parses(&self) -> u64 {
+        self.schema_parses
     }
 
     /// Whether the running request changed the schema.
@@ -69,42 +92,45 @@ impl WriterConnection {
             // new table objects, and two objects for one table must not buffer rows at the same time.
             self.flush()?;
         }
+        if self.authorizer.take_written_statistics() {
+            self.parsed = None;
+        }
+        let parsed = self.parsed.take();
         if self.rules >= RULES_6 {
             // Whether a virtual table can be connected must not depend on the setting of the previous request.
             self.set_foreign_keys(false)?;
         }
         self.statements.clear();
+        if parsed.as_ref().is_none_or(|parsed| parsed.has_additions) {
+            self.changes.history().forget_schema();
+        }
+
+        if let Some(mut parsed) = parsed
+            && self.rules >= RULES_11
+            && parsed.renew(&self.connection)?
+        {
+            self.parsed = Some(parsed);
+        } else {
+            self.parse_schema()?;
+        }
+        self.schema_is_stale = false;
+        self.virtual_tables_are_warm = false;
+        Ok(())
+    }
+
+    fn parse_schema(&mut self) -> Result<(), SqliteError> {
+        self.schema_parses += 1;
         self.changes.history().forget_schema();
         self.connection.execute_batch("PRAGMA writable_schema=RESET")?;
-        self.authorizer.set_virtual_tables(&connect_virtual_tables(&self.connection)?);
+        let parsed = ParsedSchema::load(&self.connection)?;
+        self.authorizer.set_virtual_tables(&parsed.virtual_tables);
+
         let DatabaseSettings { page_size, auto_vacuum, is_utf8, .. } =
             database_settings(&self.connection)?;
         self.authorizer.set_settings(|now| {
             *now = DatabaseSettings { page_size, auto_vacuum, is_utf8, ..*now }
         });
-        self.schema_is_stale = false;
-        self.virtual_tables_are_warm = false;
+        self.parsed = Some(parsed);
         Ok(())
     }
-}
-
-/// Connects all virtual tables, and returns their names. Otherwise each would be connected when a client's statement
-/// first names it, and the statements that it compiles then would be attributed to the client.
-pub(super) fn connect_virtual_tables(connection: &Connection) -> Result<Vec<String>, SqliteError> {
-    let mut names = connection
-        .prepare("SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0")?;
-    let names: Vec<String> =
-        names.query_map([], |row| name_at(row, 0))?.collect::<Result<_, _>>()?;
-    for name in &names {
-        let sql = format!("SELECT 1 FROM {}", rq_sql::quote_identifier(name));
-        match PreparedStatement::internal(connection, &sql) {
-            // Other errors concern the table itself, and are reported to the client that uses it. That includes
-            // damaged pages from a mount, which must not keep the database from opening.
-            Err(error) if error.local_kind().is_some_and(|kind| kind != LocalKind::Corrupt) => {
-                return Err(error);
-            }
-            Ok(_) | Err(_) => {}
-        }
-    }
-    Ok(names)
 }

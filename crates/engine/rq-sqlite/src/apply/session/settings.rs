@@ -26,6 +26,9 @@ impl WriterConnection {
     /// Sets the rules by which statements run from now on.
     pub(crate) fn set_rules(&mut self, rules: u32) -> Result<(), SqliteError> {
         self.statements.clear();
+        if rules != self.rules {
+            self.parsed = None;
+        }
         // Under rules 1, views and triggers must not use functions that could do harm in an untrusted schema.
         let trusts = rules >= PLAIN_SQL;
         self.connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, trusts)?;
@@ -33,7 +36,7 @@ impl WriterConnection {
         self.connection.set_limit(Limit::SQLITE_LIMIT_LIKE_PATTERN_LENGTH, pattern)?;
         if rules >= RULES_5 && !self.has_regexp()? {
             functions::install_regexp(&self.connection)?;
-            self.schema_is_stale = true;
+            self.require_parsing();
         }
         self.authorizer.set_settings(|now| now.rules = rules);
         self.rules = rules;
@@ -138,6 +141,8 @@ impl WriterConnection {
     /// Sets whether the request may modify the schema table and shadow tables directly.
     pub(crate) fn set_writable_schema(&mut self, writable: Writable) -> Result<(), SqliteError> {
         let on = writable == Writable::On;
+        // A direct edit of the schema or of its version is not an addition.
+        self.parsed = None;
         self.statements.clear();
         self.connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !on)?;
         self.connection.set_db_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, on)?;
