@@ -247,6 +247,10 @@ pub(crate) enum Benchmark {
     Maintenance,
     /// The time, CPU, I/O, disk space and write pauses of operations with --megabytes and ten times as much; needs Linux and sqlite3.
     Large,
+    /// A typical job through each interface, beside the same job in `sqlite3`; needs rqsh and rqctl next to rqd.
+    Interfaces,
+    /// 300 clients who give up after two seconds, on three nodes that share one core; needs taskset.
+    Overload,
     /// Comparing two databases, beside `sqldiff`.
     Diff,
     /// The requests that an archive sends to S3, for a busy and an idle database, and the time until a new leader archives.

@@ -21,10 +21,12 @@ mod endurance;
 mod figures;
 mod growth;
 mod history;
+mod interfaces;
 mod large;
 mod maintenance;
 mod mount;
 mod outages;
+mod overload;
 mod pauses;
 mod postgres;
 mod programs;
@@ -162,6 +164,8 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
             shrinking::measure(&bench, arguments.megabytes)?;
         }
         Benchmark::Large => large::measure(&bench, arguments.megabytes, &arguments.operations)?,
+        Benchmark::Interfaces => interfaces::measure(&bench)?,
+        Benchmark::Overload => overload::measure(&bench)?,
         Benchmark::Diff => diff::measure(&bench, arguments.megabytes)?,
         Benchmark::Requests => requests::measure(&bench, arguments.minutes)?,
         Benchmark::Shell => shell::measure(&mut bench, arguments)?,
@@ -201,6 +205,8 @@ impl Bench {
             Benchmark::Endurance | Benchmark::Requests => "each once".to_owned(),
             Benchmark::Archive
             | Benchmark::Encryption
+            | Benchmark::Interfaces
+            | Benchmark::Overload
             | Benchmark::Diff
             | Benchmark::Large
             | Benchmark::Maintenance
