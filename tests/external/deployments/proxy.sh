@@ -87,6 +87,19 @@ back_up_and_restore() {
   has_notes 'first\+second'
 }
 
+# A client gives up on a write that waits for the write lock. No write may commit after the check has missed it.
+settle_an_abandoned_write() {
+  local check='/db/query?level=strong&q=SELECT+count(*)+FROM+orders' settled
+  rqsh -c 'CREATE TABLE orders (id)'
+  request /v3/pipeline -d '{"requests": [{"type": "execute", "stmt": {"sql": "BEGIN IMMEDIATE"}}]}'
+  request /db/execute --max-time 1 -d '["INSERT INTO orders VALUES (1)"]' || true
+  settled=$(request "$check")
+
+  # This write ends once the idle transaction has lost the lock.
+  eventually prints results request /db/execute -d '["DELETE FROM orders WHERE id = 2"]'
+  [ "$(request "$check")" = "$settled" ]
+}
+
 # Each write must succeed at once, although the proxy has not yet noticed the failure.
 lose_a_follower() {
   local follower=db1 text
@@ -118,4 +131,5 @@ read_without_a_quorum() {
   fails_with 503 request /readyz
 }
 
-run_parts start_cluster start_proxy run_a_transaction check_origins stream_changes back_up_and_restore lose_a_follower read_without_a_quorum
+run_parts start_cluster start_proxy run_a_transaction check_origins stream_changes back_up_and_restore \
+  settle_an_abandoned_write lose_a_follower read_without_a_quorum
