@@ -121,6 +121,15 @@ fn a_transaction_whose_export_fails_deletes_nothing() {
             );
         }
     }
+    // The file is still open at the commit.
+    let body = ".once '|cat >/dev/null; exit 1'\nSELECT * FROM t;\nDELETE FROM t;";
+    expect_refusal(&node, &[], &format!("BEGIN;\n{body}\nCOMMIT;"), "failed: exit status");
+    expect_refusal(&node, &["-1"], body, "failed: exit status");
+    if cfg!(target_os = "linux") {
+        let script = ".output /dev/full\nBEGIN; DELETE FROM t RETURNING *; COMMIT;";
+        expect_refusal(&node, &[], script, "cannot be written");
+    }
+
     let (effect, said) = rqsh(&node, &["--keep-going"], &export("a", "SELECT nosuch"));
     assert_eq!(effect.printed, "next\n", "{said}");
 

@@ -97,6 +97,22 @@ impl Shell {
         self.catch_up()
     }
 
+    /// Moves a script's transaction to the server if it both exports rows and writes. Its commit then
+    /// waits until the export is complete, and does not happen if that fails.
+    ///
+    /// # Errors
+    /// The transaction could not begin.
+    pub(crate) fn export_before_commit(&mut self) -> Result<(), Failure> {
+        let Some(open) = &self.session.transaction else { return Ok(()) };
+        let has = |test: fn(&str) -> bool| open.statements.iter().any(|it| test(&it.sql));
+        let is_export = self.target.is_redirected() && has(sql::prints_rows);
+        let has_writes = has(|text| sql::effect(text) == StatementEffect::Writes);
+        if is_export && has_writes && !self.is_typed() && !open.is_outcome_unknown {
+            self.move_to_server()?;
+        }
+        Ok(())
+    }
+
     /// Refuses a command that copies the committed data, if a script expects its own writes in the copy.
     ///
     /// # Errors

@@ -163,6 +163,7 @@ impl Shell {
             self.invocation.consent.ask(&change, &Danger::Moderate)?;
             open.refused = 0;
         }
+        self.export_before_commit()?;
         if self.session.live().is_some() {
             return self.commit_on_server();
         }

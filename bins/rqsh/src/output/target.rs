@@ -126,6 +126,12 @@ impl Target {
         self.once.is_some()
     }
 
+    /// Whether the next result goes to a file or a program.
+    pub(crate) fn is_redirected(&self) -> bool {
+        let next = self.once.as_ref().unwrap_or(&self.persistent);
+        !matches!(next, Destination::Stream(_) | Destination::Screen(_))
+    }
+
     /// Starts withholding output until [`Self::release`].
     pub(crate) fn hold(&mut self) {
         self.held = Some(SpooledTempFile::new(HELD_IN_MEMORY));
