@@ -1,7 +1,7 @@
 //! Scans a file before sending it: validates all rows, detects the decimal separator, and infers the column types of a
 //! new table.
 
-use std::fs::File;
+use std::{collections::BTreeMap, fs::File, ops::RangeInclusive};
 
 use rq_client::Value;
 use rq_rows::{
@@ -34,6 +34,8 @@ pub(super) struct Checked {
     pub(super) table: Table,
     /// The table's keys, with `--existing`.
     pub(super) keys: Keys,
+    /// With `--existing`, the range of each column's integers that follow a row without a value in it.
+    pub(super) after_gaps: BTreeMap<usize, RangeInclusive<i64>>,
     /// The decimal separator.
     pub(super) mark: Mark,
     /// The number of readable rows.
@@ -53,6 +55,9 @@ pub(super) struct Checked {
 struct Found {
     columns: Vec<ColumnStats>,
     dates: Vec<DateStats>,
+    /// The number of rows so far.
+    rows: usize,
+    after_gaps: BTreeMap<usize, RangeInclusive<i64>>,
 }
 
 /// Validates a file. With `--rejects`, unreadable rows are not an error here: they are rejected while sending.
@@ -64,7 +69,7 @@ pub(super) fn check(
 ) -> Result<Checked, Failure> {
     let fail = |wrong: FileError| failure(&job.name, &wrong);
     table.adapt(&job.form, &job.rows).map_err(|reason| invalid(&reason))?;
-    let (mut checked, Found { mut columns, dates }) = loop {
+    let (mut checked, Found { mut columns, dates, .. }) = loop {
         let aliases = table.aliases.len();
         let (checked, found) = scan(job, file, table, is_wanted).map_err(fail)?;
         if checked.table.aliases.len() == aliases {
@@ -140,7 +145,8 @@ fn scan(
         notes.push(format!("the rows include {lines}, because the file has one column; use --skip-empty to skip them"));
     }
     let (keys, mark) = (Keys::default(), Mark::Point);
-    Ok((Checked { table, keys, mark, rows, blank, header, first, notes }, found))
+    let after_gaps = std::mem::take(&mut found.after_gaps);
+    Ok((Checked { table, keys, after_gaps, mark, rows, blank, header, first, notes }, found))
 }
 
 impl Found {
@@ -155,6 +161,14 @@ impl Found {
             column.is_imported = true;
 
             let found = &mut self.columns[*index];
+            if job.rows.existing.is_some()
+                && found.values < self.rows
+                && let Some(number) = integer(value)
+            {
+                let range = self.after_gaps.entry(*index).or_insert(number..=number);
+                *range = number.min(*range.start())..=number.max(*range.end());
+            }
+
             let may_be_invalid = if column.kind == Kind::Date {
                 !column.dates.note(&mut self.dates[*index], value, record.line)
             } else if column.kind == Kind::Truth {
@@ -179,8 +193,20 @@ impl Found {
                 return Err(FileError::line(record.line, reason));
             }
         }
+        self.rows += 1;
         Ok(())
     }
+}
+
+/// The integer that a value would be as a row ID. Spreadsheets write `7.0` in a column with gaps.
+fn integer(value: &Value) -> Option<i64> {
+    let text = match value {
+        Value::Integer(integer) => return Some(*integer),
+        Value::Real(real) => real.to_string(),
+        Value::Text(text) => String::from_utf8_lossy(text).into_owned(),
+        Value::Null | Value::Blob(_) => return None,
+    };
+    text.trim().split('.').next()?.parse().ok()
 }
 
 /// Whether a column's values are read as numbers.

@@ -1,5 +1,7 @@
 //! Converts the values for a date or time column, and finds out whether its dates begin with the day or the month.
 
+use std::borrow::Cow;
+
 use rq_client::Value;
 use rq_rows::{
     FileError,
@@ -54,10 +56,11 @@ impl Dates {
         for format in &self.formats {
             let DateFormat::Pattern(pattern) = format else { continue };
             // The fields of a pattern accept fewer digits, so that %Y%m%d would match other numbers too.
-            if is_number && number.len() != pattern.replace("%Y", "YYYY").len() {
+            let digits = if is_number { compact_digits(number) } else { text.into() };
+            if is_number && digits.len() != pattern.replace("%Y", "YYYY").len() {
                 continue;
             }
-            if let Some(date) = date::convert(pattern, text) {
+            if let Some(date) = date::convert(pattern, &digits) {
                 return Meaning::Date(Reading::Certain(date));
             }
             is_expected_to_match |= pattern.chars().all(|c| c == '%' || c.is_ascii_alphabetic());
@@ -84,6 +87,9 @@ impl Dates {
             Value::Integer(integer) if !self.formats.is_empty() => {
                 self.meaning(&integer.to_string())
             }
+            Value::Real(real) if real.is_finite() && !self.formats.is_empty() => {
+                self.meaning(&real.to_string())
+            }
             _ => Meaning::Unchanged,
         };
         match meaning {
@@ -103,17 +109,18 @@ impl Dates {
         let text = match value {
             Value::Text(text) if !text.trim_ascii().is_empty() => String::from_utf8_lossy(text),
             Value::Integer(integer) => integer.to_string().into(),
+            Value::Real(real) if real.is_finite() => real.to_string().into(),
             _ => return true,
         };
         match self.meaning(&text) {
             Meaning::Unreadable => return false,
             Meaning::Unchanged => {}
             Meaning::Number => {
-                let number = text.trim();
-                found.has_other_numbers |= number.len() != 8 && number != "0";
+                let digits = compact_digits(text.trim());
+                found.has_other_numbers |= digits.len() != 8 && digits != "0";
                 let is_open = !found.has_other_numbers && found.compact.count == 0;
-                if is_open && date::may_be_compact_date(number) {
-                    found.compact.add(number, line);
+                if is_open && date::may_be_compact_date(&digits) {
+                    found.compact.add(text.trim(), line);
                 }
             }
             Meaning::Date(Reading::Certain(_)) => found.converted.add(&text, line),
@@ -170,4 +177,14 @@ impl Dates {
         }
         Ok(())
     }
+}
+
+/// A number without what programs do to a date such as 01012024: they append `.0`, or drop the leading zero.
+fn compact_digits(number: &str) -> Cow<'_, str> {
+    let digits = number.strip_suffix(".0").unwrap_or(number);
+    if digits.len() != 7 {
+        return digits.into();
+    }
+    let padded = format!("0{digits}");
+    if date::may_be_compact_date(&padded) { padded.into() } else { digits.into() }
 }

@@ -53,12 +53,20 @@ impl Template {
         // A subquery refers to the parameters by number. It must also see the previous row, so its row goes alone.
         let needs_search = keys.admits_twice(table, cells);
         let mut values = expressions(|_| "?".to_owned());
-        let has_subquery = needs_search || !keys.kept(&table.name, &values).is_empty();
+        let safe_id = keys.safe_id(table, &checked.after_gaps);
+        let has_subquery =
+            needs_search || safe_id.is_some() || !keys.kept(&table.name, &values).is_empty();
         if has_subquery {
             values = expressions(|number| format!("?{number}"));
         }
         let absence = needs_search.then(|| keys.absence(table, &values));
         values.extend(keys.kept(&table.name, &values));
+        if let Some((column, id)) = safe_id {
+            match values.iter_mut().find(|(name, _)| *name == column) {
+                Some((_, given)) => *given = format!("coalesce({given}, {id})"),
+                None => values.push((column, id)),
+            }
+        }
 
         let (names, marks): (Vec<_>, Vec<_>) =
             values.into_iter().map(|(name, mark)| (quote_identifier(name), mark)).unzip();

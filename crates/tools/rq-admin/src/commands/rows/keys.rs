@@ -1,10 +1,14 @@
 //! `--existing`: finds a table's unique keys, and builds the SQL that skips or updates existing rows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
 
 use rq_api::results::Cell;
 use rq_client::{Statement, Value};
 use rq_sql::{
+    literal::quote_text,
     quote_identifier,
     token::{TokenKind, tokens},
 };
@@ -27,6 +31,8 @@ pub(super) struct Keys {
     partial: BTreeSet<String>,
     /// The column that gets a new row ID in place of NULL.
     rowid: Option<String>,
+    /// Whether the database has `sqlite_sequence`.
+    has_sequences: bool,
     /// The default of each column that has one, as SQL.
     defaults: BTreeMap<String, String>,
 }
@@ -37,6 +43,7 @@ impl Keys {
         let sql = "SELECT 'key', '', name, 0 FROM pragma_table_info(?1) WHERE pk UNION ALL \
                    SELECT 'rowid', '', name, 0 FROM pragma_table_info(?1) \
                    WHERE pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk') UNION ALL \
+                   SELECT 'sequences', '', '', 0 FROM sqlite_schema WHERE name = 'sqlite_sequence' UNION ALL \
                    SELECT 'required', '', name, 0 FROM pragma_table_info(?1) WHERE \"notnull\" AND NOT pk AND dflt_value IS NULL UNION ALL \
                    SELECT 'default', name, dflt_value, 0 FROM pragma_table_info(?1) WHERE dflt_value IS NOT NULL UNION ALL \
                    SELECT iif(i.name IS NULL, 'expression', 'key'), l.name, \
@@ -61,6 +68,7 @@ impl Keys {
             match what.as_str() {
                 "key" => found.keys.entry(name).or_default().push(text),
                 "rowid" => found.rowid = Some(text),
+                "sequences" => found.has_sequences = true,
                 "required" => found.required.push(text),
                 "default" => drop(found.defaults.insert(name, text)),
                 _ => {
@@ -132,6 +140,30 @@ impl Keys {
         }
         let name = quote_identifier(&table.name);
         format!("NOT EXISTS (SELECT 1 FROM {name} WHERE {})", conjunction(&tests))
+    }
+
+    /// If SQLite could give a row without an ID that of a later row of the file, which would then
+    /// count as existing: the ID column, and an expression that avoids those IDs. It is NULL as long
+    /// as SQLite's own choice is safe.
+    pub(super) fn safe_id(
+        &self,
+        table: &Table,
+        after_gaps: &BTreeMap<usize, RangeInclusive<i64>>,
+    ) -> Option<(&str, String)> {
+        let column = self.rowid.as_deref()?;
+        let later = after_gaps.get(&table.position(column)?)?;
+        let (name, id) = (quote_identifier(&table.name), quote_identifier(column));
+
+        let mut highest = format!("ifnull((SELECT max({id}) FROM {name}), 0)");
+        if self.has_sequences {
+            let sequence = format!(
+                "SELECT seq FROM sqlite_sequence WHERE name = {} COLLATE NOCASE",
+                quote_text(&table.name)
+            );
+            highest = format!("max({highest}, ifnull(({sequence}), 0))");
+        }
+        let (first, last) = (later.start(), later.end());
+        Some((column, format!("iif({highest} + 1 BETWEEN {first} AND {last}, {last} + 1, NULL)")))
     }
 
     /// What a column gets if a row omits it, or `None` if that is not a constant.
