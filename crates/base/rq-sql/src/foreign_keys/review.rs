@@ -222,13 +222,20 @@ impl Review {
 
     fn add_schema_change(&mut self, sql: &str) {
         match TableRemoval::parse(sql) {
+            Some(TableRemoval::Drop(table) | TableRemoval::Rename { old: table, .. })
+                if self.schema.is_hidden(&table, sql) =>
+            {
+                self.schema_mut().reveal(&table);
+            }
             Some(TableRemoval::Drop(table)) if self.schema.may_have(&table) => {
                 let mut children = self.schema.children(&table);
                 self.needs.drops_own_parent |= children.remove(&table);
-                self.needs.removes_parent |= !children.is_empty() || self.schema.is_unreadable();
+                let is_parent = !children.is_empty() || self.schema.is_unreadable();
+                self.needs.removes_parent |= is_parent;
                 self.dependents.remove(&table);
                 self.dependents.extend(children);
-                self.new_tables = None;
+                // A dump may begin by dropping its own tables, as long as that leaves no orphan.
+                self.new_tables.take_if(|_| is_parent);
                 self.schema_mut().drop_table(&table);
             }
             Some(TableRemoval::Drop(_)) => {}

@@ -12,6 +12,7 @@ use crate::{
         AlterColumn, Constraint, ConstraintKind, Reference, TableDefinition,
         cursor::{Cursor, significant_tokens},
     },
+    token::Token,
 };
 
 /// What a review needs to know about a database.
@@ -19,6 +20,8 @@ use crate::{
 pub struct Schema {
     /// The tables by their lowercase names.
     tables: BTreeMap<String, TableDefinition>,
+    /// The tables that a temporary table of the same name hides.
+    hidden: Names,
     triggers: Vec<Trigger>,
     unreadable: Option<Unreadable>,
 }
@@ -81,11 +84,26 @@ impl Schema {
         cursor.expect("TABLE")?;
         let is_optional = cursor.accept("IF NOT EXISTS");
         let name = cursor.object_name()?.to_ascii_lowercase();
+        let header = &tokens[..tokens.len() - cursor.tokens.len()];
         if self.tables.contains_key(&name) || is_optional && self.is_unreadable() {
+            if header.iter().any(|token| is_name(token, "temp") || is_name(token, "temporary")) {
+                self.hidden.insert(name);
+            }
             return None;
         }
         self.tables.insert(name.clone(), TableDefinition::parse(sql).unwrap_or_default());
         Some(name)
+    }
+
+    /// Whether a statement that names this table means a temporary one of the same name.
+    pub(super) fn is_hidden(&self, name: &str, sql: &str) -> bool {
+        self.hidden.contains(name)
+            && !significant_tokens(sql).iter().any(|token| is_name(token, "main"))
+    }
+
+    /// Records that the temporary table of this name is gone.
+    pub(super) fn reveal(&mut self, name: &str) {
+        self.hidden.remove(name);
     }
 
     /// Removes a table or view, with its triggers.
@@ -270,6 +288,10 @@ impl Schema {
             }
         }
     }
+}
+
+fn is_name(token: &Token<'_>, name: &str) -> bool {
+    token.name().is_some_and(|it| it.eq_ignore_ascii_case(name))
 }
 
 fn foreign_keys(table: &TableDefinition) -> impl Iterator<Item = (&Constraint, &Reference)> {

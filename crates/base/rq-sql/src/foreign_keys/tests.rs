@@ -67,6 +67,8 @@ fn a_script_is_followed_through_its_schema_changes() {
             "ALTER TABLE users RENAME email TO address; UPDATE users SET address = 1",
             "CREATE TABLE n (id PRIMARY KEY); DROP TABLE users; ALTER TABLE n RENAME TO users; DELETE FROM users",
             "CREATE TRIGGER t INSERT ON log BEGIN DELETE FROM users; END; INSERT INTO log VALUES (1)",
+            "CREATE TEMP TABLE users (a); DROP TABLE users; DELETE FROM users",
+            "CREATE TABLE temp.users (a); ALTER TABLE users RENAME TO other; DELETE FROM users",
             "SAVEPOINT s; DROP TRIGGER ban; ROLLBACK TO s; UPDATE bans SET id = 1",
         ],
     );
@@ -114,6 +116,9 @@ fn a_dump_is_sent_as_it_is() {
         CREATE TABLE a (id PRIMARY KEY); REPLACE INTO a SELECT id FROM users; DELETE FROM sqlite_sequence; COMMIT;";
     check(None, &[dump]);
     assert_eq!(decide(Review::new(schema(), false, Some(true)), dump), None);
+    let rerun = "DROP TABLE seats; DROP TABLE teams; CREATE TABLE seats (team REFERENCES teams);
+        CREATE TABLE teams (id PRIMARY KEY); INSERT INTO seats VALUES (1); INSERT INTO teams VALUES (1)";
+    check(None, &[rerun]);
     check(REFUSED, &[&format!("{dump} INSERT INTO log VALUES (1)")]);
     check(
         Some(ENFORCE),
@@ -127,6 +132,7 @@ fn only_the_drop_of_a_parent_needs_the_exception() {
         Some(ENFORCE_EXCEPT_DROP),
         &[
             "; drop table if exists main.\"Users\"",
+            "CREATE TEMP TABLE users (a); DROP TABLE main.users",
             "DROP TABLE tree; INSERT INTO seats VALUES (1)",
             "PRAGMA legacy_alter_table = ON; ALTER TABLE teams RENAME TO old",
         ],
