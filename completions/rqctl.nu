@@ -6282,7 +6282,7 @@ module completions {
     --production              # Mark it as production: rqsh shows that in its prompt, and asks for the profile name before destructive statements
     --fk: string@"nu-complete rqctl profile set fk" # Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
     --store: string           # Object store, like `s3://BUCKET/PREFIX?endpoint=URL`. Its parameters apply to all URLs in that bucket, and the archive commands use it when the cluster reports no archive
-    --encrypt-to: string      # Encrypt backups into a directory, or named *.age, to this age public key, or to the keys in this file; may be repeated
+    --encrypt-to: string      # Encrypt backups to this age public key, or to the keys in this file; may be repeated
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input

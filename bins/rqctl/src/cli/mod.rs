@@ -254,8 +254,7 @@ pub enum Profile {
         /// archive commands use it when the cluster reports no archive
         #[arg(long, value_name = "URL", value_parser = rq_admin::cli::parse_store)]
         store: Option<String>,
-        /// Encrypt backups into a directory, or named *.age, to this age public key, or to the keys in this file; may be
-        /// repeated
+        /// Encrypt backups to this age public key, or to the keys in this file; may be repeated
         #[arg(long, value_name = "RECIPIENT", value_delimiter = ',')]
         encrypt_to: Vec<String>,
     },
