@@ -10,6 +10,7 @@ ARG BASE_IMAGE=debian:bookworm-slim
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /source
 COPY Cargo.toml Cargo.lock LICENSE README.md ./
+COPY .cargo/config.toml .cargo/
 COPY bins bins
 COPY crates crates
 COPY man man

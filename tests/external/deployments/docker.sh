@@ -173,7 +173,7 @@ dockerfile() {
   docker export rq | tar -x -C base --exclude 'bin/rq*' --exclude bin/docker-entrypoint.sh --exclude rqlite
   for program in chmod chown ln; do ln -s busybox base/bin/$program; done
   tar -c -C base . | docker import - base
-  cp -a "$repository"/{.dockerignore,Cargo.*,LICENSE,README.md,bins,crates,man} source
+  cp -a "$repository"/{.cargo,.dockerignore,Cargo.*,LICENSE,README.md,bins,crates,man} source
   install -D "$repository/tests/Cargo.toml" source/tests/Cargo.toml
   (cd source && eval "$(block install 'docker build') --quiet --build-arg BUILD_IMAGE=builder --build-arg BASE_IMAGE=base")
   replace_container
