@@ -355,7 +355,7 @@ fn a_prefix_that_looks_like_an_empty_object_is_no_backup() {
         "access_key_id": KEY_ID, "secret_access_key": SECRET,
     });
     let node = Node::builder().flags(["-archive", &archive.to_string()]).start();
-    node.post("/db/execute?archived=60s", r#"["CREATE TABLE t(a)"]"#.to_owned());
+    node.post("/db/execute?archived=60s", r#"["CREATE TABLE t(a)"]"#);
 
     server.plan(&[("HEAD", "/backups/prod", Fault::Empty); 20]);
     let (code, output) = rqctl(&node, &server, SECRET, &["restore", "plan", "s3://backups/prod"]);

@@ -231,7 +231,10 @@ impl Shell {
             return;
         }
         self.run_pending_inserts(outcome);
-        if !outcome.is_ended && !(may_defer && outcome.inserts.try_add(item)) {
+        if outcome.is_ended {
+            return;
+        }
+        if !(may_defer && outcome.inserts.try_add(item)) {
             self.run_item(outcome, item);
         }
     }

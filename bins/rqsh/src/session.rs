@@ -60,6 +60,7 @@ pub(crate) enum ScriptKnowledge {
 
 /// The statements since BEGIN.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "how it began, and what became of it")]
 pub(crate) struct Transaction {
     /// The statements, in order.
     pub(crate) statements: Vec<Statement>,

@@ -494,7 +494,7 @@ fn blobs_are_requested_with_tags_and_read_in_both_forms() {
     let server = Server::start(|_| {
         let values = r#"[[{"base64":"AP8="}],[[0,255]],["AP8="]]"#;
         let result = format!(r#"{{"columns":["v"],"types":[""],"values":{values}}}"#);
-        http_response("200 OK", &format!(r#"{{"results":[{result}]}}"#))
+        http_response("200 OK", format!(r#"{{"results":[{result}]}}"#))
     });
     let output = run(&home(), &["--host", &server.address], ".mode quote\nSELECT v FROM t;");
     assert!(output.stdout.to_uppercase().ends_with("X'00FF'\nX'00FF'\n'AP8='\n"), "{output:?}");

@@ -41,6 +41,7 @@ pub enum Tls {
 pub struct ForeignKeysFlag {
     /// Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK;
     /// otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
+    #[expect(clippy::doc_markdown, reason = "the comment is the help")]
     #[arg(long = "fk", id = "fk", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = BoolishValueParser::new(), hide_possible_values = true, help_heading = "Safety")]
     pub choice: Option<bool>,
 }

@@ -27,8 +27,7 @@ fn each_parameter_sets_what_it_names() {
         ("noleader", |p| p.noleader = true),
         ("redirect", |p| p.redirect = true),
         ("associative", |p| p.associative = true),
-        ("blob_array", |p| p.blob_array = true),
-        ("tagged_blobs", |p| p.tagged_blobs = true),
+        ("blob_array&tagged_blobs", |p| (p.blob_array, p.tagged_blobs) = (true, true)),
         ("qualify_columns", |p| p.qualify_columns = true),
         ("raft_index", |p| p.raft_index = true),
         ("noparse&norwrandom&norwtime&bypass", |p| {

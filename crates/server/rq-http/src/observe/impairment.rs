@@ -82,6 +82,7 @@ pub(super) fn kind(impairment: &Impairment) -> ImpairmentKind {
 }
 
 /// The entry of `store.impairments`.
+#[expect(clippy::too_many_lines, reason = "one arm for each impairment")]
 pub(super) fn message(impairment: &Impairment) -> String {
     match impairment {
         Impairment::DiskFull { free, floor } => {

@@ -168,18 +168,11 @@ impl BackupInput {
         let ((head, reader), length) =
             (peek(reader).map_err(undecodable)?, length.filter(|_| !is_decoded));
         let kind = if head.starts_with(SQLITE_MAGIC) { Kind::Sqlite } else { Kind::Sql };
-        let unknown_format = || {
-            let message = format!(
-                "{name} is neither a SQLite file nor a SQL script in UTF-8, or in UTF-16 with a byte-order mark, \
-                 uncompressed or compressed with gzip or zstd"
-            );
-            Failure::new(Exit::Invalid, message)
-        };
         let (head, reader, length) = match kind {
             Kind::Sqlite => (head, reader, length),
             Kind::Sql => {
                 let (_, reader) = codec::peek(reader, Script::HEAD_BYTES).map_err(unreadable)?;
-                let script = Script::open(reader).map_err(|_| unknown_format())?;
+                let script = Script::open(reader).map_err(|_| unknown_format(&name))?;
                 let length = length.filter(|_| !script.is_converted());
                 let invalid = |error| Failure::new(Exit::Invalid, format!("{name}: {error}"));
                 let (head, reader) = peek_script(Box::new(script)).map_err(invalid)?;
@@ -191,7 +184,7 @@ impl BackupInput {
         }
         // Servers decompress more formats, and could load as a database what the user confirmed as a SQL script.
         if kind == Kind::Sql && !is_text(&head[..head.len().min(SCHEMA_PROBE_BYTES)]) {
-            return Err(unknown_format());
+            return Err(unknown_format(&name));
         }
         if kind == Kind::Sqlite {
             check_length(&name, &head, length, database.as_deref())?;
@@ -353,4 +346,12 @@ fn peek_script(reader: Box<dyn Read + Send>) -> io::Result<(Vec<u8>, Box<dyn Rea
         return codec::peek(reader, rq_backup::DUMP_PROBE_BYTES);
     }
     Ok((head, reader))
+}
+
+fn unknown_format(name: &str) -> Failure {
+    let message = format!(
+        "{name} is neither a SQLite file nor a SQL script in UTF-8, or in UTF-16 with a byte-order mark, \
+         uncompressed or compressed with gzip or zstd"
+    );
+    Failure::new(Exit::Invalid, message)
 }

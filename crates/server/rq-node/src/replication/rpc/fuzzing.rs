@@ -97,6 +97,7 @@ fn newcomer() -> Newcomer {
     }
 }
 
+#[expect(clippy::too_many_lines, reason = "one sample for each kind of request")]
 fn requests() -> Vec<Bytes> {
     let read = Request {
         kind: RequestKind::Query,

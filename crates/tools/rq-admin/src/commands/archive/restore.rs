@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_archive::{At, Catalog, Plan};
 use rq_blob::encryption::Identities;
@@ -112,17 +113,20 @@ pub(crate) async fn choose(
             format!("{url}: {objection}. Choose one with --at"),
         ));
     }
-    match at.unwrap_or_default() {
-        At::Latest => catalog::warn_about_files_after_point(source, plan.point.time, None).await,
-        At::Time(at) => {
-            catalog::warn_about_files_after_point(source, plan.point.time, Some(at)).await;
-        }
-        // The user has named the restore point.
-        At::Index(_) | At::Txid(_) => {}
-    }
+    warn_about_later_files(source, plan.point.time, at.unwrap_or_default()).await;
     plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
     let falls_short = shortfall.inspect(|warning| rq_terminal::terminal::warn(warning)).is_some();
     Ok(Some(ChosenPoint { url: url.to_owned(), catalog, plan, falls_short }))
+}
+
+/// Warns about files beside the archive that are newer than the restore point.
+async fn warn_about_later_files(source: &Location, point: Timestamp, at: At) {
+    match at {
+        At::Latest => catalog::warn_about_files_after_point(source, point, None).await,
+        At::Time(at) => catalog::warn_about_files_after_point(source, point, Some(at)).await,
+        // The user has named the restore point.
+        At::Index(_) | At::Txid(_) => {}
+    }
 }
 
 /// Checks that a restore point from `time` does not take the place of a later backup in cold storage.

@@ -37,6 +37,7 @@ pub(super) struct Queries {
 /// The statements in which SQLite chooses how to join the target with the `FROM` clause. The
 /// others search that clause for each row of the target.
 #[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent finding")]
 pub(super) struct Joins {
     /// The queries on the whole table.
     pub(super) in_table: bool,
