@@ -46,6 +46,8 @@ pub(crate) struct CompileError {
     pub(crate) refusal: Option<String>,
     /// The kind of PRAGMA that was compiled before the failure.
     pub(crate) pragma: Option<Pragma>,
+    /// The table of a `CREATE INDEX` that was compiled before the failure.
+    pub(crate) indexed_table: Option<Box<str>>,
 }
 
 /// The cache of clients' compiled statements; the least recently used statements are dropped first.
@@ -104,6 +106,7 @@ impl ClientStatements {
             error,
             refusal: observations.refusal,
             pragma,
+            indexed_table: observations.facts.indexed_table.as_deref().map(Box::from),
         })?;
         // A cached statement would not be charged.
         compiled.is_uncacheable |= self.last_work > 0;

@@ -28,6 +28,7 @@ const ADDITIONS: &[&str] = &[
     "CREATE INDEX i#_@ ON t# (a)",
     "CREATE UNIQUE INDEX i#_@ ON t# (b, a)",
     "CREATE UNIQUE INDEX i#_@ ON t# (a)",
+    "CREATE INDEX i#_@ ON t# (b) USING BTREE",
     "EXPLAIN QUERY PLAN CREATE INDEX i#_@ ON t# (b)",
     "CREATE VIEW v# AS SELECT * FROM t@",
     "CREATE TRIGGER r#_@ AFTER UPDATE ON t# BEGIN INSERT INTO f% VALUES (new.a || ' @'); END",
@@ -188,6 +189,7 @@ fn only_older_rules_parse_the_schema_after_a_virtual_table_or_a_new_object() {
         }
         for sql in [
             "CREATE TABLE t2 (id INTEGER PRIMARY KEY AUTOINCREMENT)",
+            "CREATE TABLE json_each (a)",
             "DROP VIEW v0",
             "ANALYZE",
             "CREATE INDEX i1 ON t0 (b)",
@@ -208,8 +210,10 @@ fn an_index_that_is_only_compiled_changes_no_plan() {
     let expected = engine.run(unified(&[plan]));
 
     let failing = "CREATE UNIQUE INDEX duplicates ON few (a)";
-    engine.run(execute(&[failing]));
-    assert_eq!(engine.run(unified(&[plan])), expected);
+    for sql in [failing, "CREATE INDEX malformed ON few (a) USING BTREE"] {
+        engine.run(execute(&[sql]));
+        assert_eq!(engine.run(unified(&[plan])), expected, "{sql}");
+    }
 
     let writer = &mut engine.parts().writer;
     let cancel = CancelFlag::default();

@@ -79,8 +79,11 @@ impl WriterConnection {
         }
 
         // Compiling CREATE INDEX changes the estimates of its table, so the next entry needs a reload.
-        if let Ok(statement) = &compiled
-            && let Some(table) = &statement.facts.indexed_table
+        let indexed_table = match &compiled {
+            Ok(statement) => statement.facts.indexed_table.as_deref(),
+            Err(error) => error.indexed_table.as_deref(),
+        };
+        if let Some(table) = indexed_table
             && self.rules >= RULES_11
         {
             self.warm_virtual_tables();

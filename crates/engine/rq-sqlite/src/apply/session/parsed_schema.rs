@@ -10,6 +10,8 @@
 //!
 //! The second does not hold if the statistics concern the new object, if the new row is not the last
 //! one, or if `sqlite_sequence` was created, which SQLite parses before the table that needs it.
+//! Nor does it hold if the new object hides a table-valued function, from which a full-text table
+//! may have taken its columns: a reconnected table keeps those.
 //! Merely compiling `CREATE INDEX` can raise the estimate that the statistics give for its table.
 
 #![expect(unsafe_code, reason = "calls the functions of sqlite.c")]
@@ -106,8 +108,19 @@ impl ParsedSchema {
             return Ok(false);
         }
 
+        let mut names = HashSet::new();
+        let mut added =
+            connection.prepare("SELECT name FROM main.sqlite_schema WHERE rowid > ?")?;
+        for name in added.query_map([self.last_row], |row| name_at(row, 0))? {
+            names.insert(name?.to_ascii_lowercase());
+        }
+        if !self.virtual_tables.is_empty() && may_hide_function(connection, &names)? {
+            return Ok(false);
+        }
+
+        names.extend(self.indexed_tables.drain());
         if connection.table_exists(Some("main"), "sqlite_stat1")? {
-            match self.has_statistics_of_additions(connection).map_err(SqliteError::from) {
+            match has_statistics(connection, &names).map_err(SqliteError::from) {
                 Ok(false) => {}
                 Err(error) if is_failure_of_node(&error) => return Err(error),
                 Ok(true) | Err(_) => return Ok(false),
@@ -116,32 +129,39 @@ impl ParsedSchema {
 
         self.last_row = last_row;
         self.has_additions = false;
-        self.indexed_tables.clear();
         Ok(true)
     }
+}
 
-    /// Whether the statistics name a new object, or the table of a new index.
-    fn has_statistics_of_additions(&self, connection: &Connection) -> rusqlite::Result<bool> {
-        let mut names = self.indexed_tables.clone();
-        let mut added =
-            connection.prepare("SELECT name FROM main.sqlite_schema WHERE rowid > ?")?;
-        for name in added.query_map([self.last_row], |row| name_at(row, 0))? {
-            names.insert(name?.to_ascii_lowercase());
-        }
+/// Whether one of these lowercase names may be that of a table-valued function.
+fn may_hide_function(
+    connection: &Connection,
+    names: &HashSet<String>,
+) -> Result<bool, SqliteError> {
+    // SQLite registers the modules of these functions only when they are first used.
+    let is_built_in = |name: &String| name.starts_with("json") || name.starts_with("pragma_");
+    let mut is_found = names.iter().any(is_built_in);
+    connection.pragma_query(None, "module_list", |row| {
+        is_found |= names.contains(&name_at(row, 0)?.to_ascii_lowercase());
+        Ok(())
+    })?;
+    Ok(is_found)
+}
 
-        // Like SQLite, `printf` ends a name at a NUL character.
-        let mut statistics = connection
-            .prepare("SELECT printf('%s', tbl), printf('%s', idx) FROM main.sqlite_stat1")?;
-        let mut rows = statistics.query([])?;
-        while let Some(row) = rows.next()? {
-            for column in 0..2 {
-                if names.contains(&name_at(row, column)?.to_ascii_lowercase()) {
-                    return Ok(true);
-                }
+/// Whether the statistics have one of these lowercase names.
+fn has_statistics(connection: &Connection, names: &HashSet<String>) -> rusqlite::Result<bool> {
+    // Like SQLite, `printf` ends a name at a NUL character.
+    let mut statistics =
+        connection.prepare("SELECT printf('%s', tbl), printf('%s', idx) FROM main.sqlite_stat1")?;
+    let mut rows = statistics.query([])?;
+    while let Some(row) = rows.next()? {
+        for column in 0..2 {
+            if names.contains(&name_at(row, column)?.to_ascii_lowercase()) {
+                return Ok(true);
             }
         }
-        Ok(false)
     }
+    Ok(false)
 }
 
 fn generation(connection: &Connection) -> i64 {
