@@ -250,3 +250,16 @@ fn no_row_is_inserted_twice_and_the_counts_are_true() {
     let (_, said) = place.load("a.csv", "k\nb\nc\n", &["--table", "v"]);
     assert!(said.starts_with("2 rows inserted") && !said.contains("skipped"), "{said}");
 }
+
+#[test]
+fn a_repaired_orphan_does_not_hide_a_new_one() {
+    let place = Place::new();
+    place.node.execute(
+        r#"["CREATE TABLE p (id INTEGER PRIMARY KEY)", "INSERT INTO p VALUES (1)",
+            "CREATE TABLE c (id INTEGER PRIMARY KEY, p REFERENCES p)", "INSERT INTO c VALUES (1, 77)"]"#,
+    );
+    let (code, said) =
+        place.load("a.csv", "id,p\n2,99\n1,1\n", &["--table", "c", "--existing", "update"]);
+    assert!(code == 3 && said.contains("a.csv:2: FOREIGN KEY"), "{code}: {said}");
+    assert_eq!(place.node.value("SELECT count(*) FROM c WHERE p = 99"), 0);
+}

@@ -103,6 +103,17 @@ impl Review {
         self.choice != Some(false) && self.schema.children(&table).contains(&table)
     }
 
+    /// Whether one row of an `INSERT` could hide that another violates a foreign key. SQLite only
+    /// counts the violations of a statement, and a row that repairs an old orphan lowers that count.
+    pub fn may_hide_violation(&self, insert: &str) -> bool {
+        let writes = Write::all_of(insert);
+        let reaches: Vec<_> = writes.iter().map(|write| self.schema.reach(write)).collect();
+        let changes_other_rows = writes.len() > 1 || reaches.iter().any(|it| it.has_further_writes);
+        self.choice != Some(false)
+            && changes_other_rows
+            && reaches.iter().any(|it| it.concerns_keys)
+    }
+
     /// Says whether the following statements can be a dump.
     pub fn allow_dump(&mut self, is_allowed: bool) {
         self.new_tables = is_allowed.then(|| self.new_tables.take().unwrap_or_default());

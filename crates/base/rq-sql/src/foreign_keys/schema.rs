@@ -39,6 +39,8 @@ pub(super) struct Reach {
     pub(super) tables: Names,
     /// Whether enforcement can make a difference.
     pub(super) concerns_keys: bool,
+    /// Whether `REPLACE` or a trigger adds further writes.
+    pub(super) has_further_writes: bool,
     /// One of the actions that it could run.
     pub(super) action: Option<String>,
 }
@@ -263,6 +265,7 @@ impl Schema {
                 });
             }
         }
+        reach.has_further_writes = seen.len() > 1;
         reach
     }
 

@@ -203,6 +203,7 @@ impl<'a> Sender<'a> {
     ) -> Result<BatchResult, Failure> {
         if batch.inserts.is_grouped()
             && !self.expects_failure
+            && !self.may_hide_violation(batch)
             && let Some(skipped) = self.insert_together(batch, stop).await?
         {
             return Ok(BatchResult::Together { skipped });
@@ -212,6 +213,14 @@ impl<'a> Sender<'a> {
         let results = self.insert_singly(batch, later, stop).await?;
         self.expects_failure = results.iter().any(is_error);
         Ok(BatchResult::Singly(results))
+    }
+
+    /// Whether the rows of a batch must be checked for their foreign keys one by one.
+    fn may_hide_violation(&self, batch: &Batch) -> bool {
+        // One statement stands for all that have its template.
+        let mut statements: Vec<_> = batch.inserts.statements.iter().map(|it| &it.sql).collect();
+        statements.dedup();
+        statements.into_iter().any(|sql| self.review.may_hide_violation(sql))
     }
 
     /// Sends a batch as one transaction. Returns how many rows have changed nothing, or `None` if it was rolled back.
