@@ -342,6 +342,7 @@ fn a_cold_backup_stops_only_the_restore_that_needs_it() {
         server.clear_faults();
         server.plan(&[("GET", newest, refusal); 100]);
         run("restore plan s3://backups/prod/", 11, "restore-object");
+        run(&format!("backup create s3://backups/prod/{newest} --force"), 11, "use another name");
         server.clear_faults();
     }
 }

@@ -23,6 +23,13 @@ pub(crate) async fn preserve_replaced(path: &Location, new: &Manifest) -> Result
     let (suffix, reason) = match BackupFile::find(path).await {
         // Replacing a hard link leaves the backup under its own name.
         Ok(old) if old.path != *path => return Ok(false),
+        Ok(old) if old.is_cold() => {
+            let message = format!(
+                "no backup was made: the manifest of the previous backup at {path} is in cold storage, so that \
+                 backup may be another cluster's. Move it, or use another name"
+            );
+            return Err(Failure::new(Exit::Refused, message));
+        }
         Ok(old) => match reason_to_preserve(&old, new) {
             Some(found) => found,
             None => return Ok(false),

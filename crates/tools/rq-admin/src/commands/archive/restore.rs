@@ -130,13 +130,9 @@ async fn warn_about_later_files(source: &Location, point: Timestamp, at: At) {
 }
 
 /// Checks that a restore point from `time` does not take the place of a later backup in cold storage.
-async fn check_cold_backups(
-    source: &Location,
-    at: At,
-    time: jiff::Timestamp,
-) -> Result<(), Failure> {
+async fn check_cold_backups(source: &Location, at: At, time: Timestamp) -> Result<(), Failure> {
     let limit = match at {
-        At::Latest => jiff::Timestamp::MAX,
+        At::Latest => Timestamp::MAX,
         At::Time(limit) => limit,
         At::Index(_) | At::Txid(_) => return Ok(()),
     };
@@ -157,7 +153,7 @@ impl ChosenPoint {
     }
 
     /// The time of the point.
-    pub(crate) fn time(&self) -> jiff::Timestamp {
+    pub(crate) fn time(&self) -> Timestamp {
         self.plan.point.time
     }
 
