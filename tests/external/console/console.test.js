@@ -157,6 +157,16 @@ describe("the editor", () => {
     assert.deepEqual(await rows(page, "Result"), [["1"], ["251"]]);
     await run(page, "CREATE TEMP TABLE few (a); BEGIN; INSERT INTO few VALUES (5); COMMIT; SELECT a FROM few");
     assert.deepEqual(await rows(page, "Result"), [["5"]]);
+    await run(page, "BEGIN; CREATE TEMP TABLE few (a); INSERT INTO notes VALUES ('kept'); COMMIT; VACUUM");
+    assert.equal(await page.locator("#results .problem").count(), 0);
+    await run(
+      page,
+      "INSERT INTO notes VALUES ('new'); BEGIN; UPDATE users SET rate = 1; SELECT last_insert_rowid(); END",
+    );
+    assert.deepEqual(await rows(page, "Result"), [["253"]]);
+    await run(page, "CREATE TEMP TABLE few (a); DELETE FROM notes; INSERT INTO few VALUES (1, 2)");
+    await page.getByText("It was rolled back with all from statement 1 on.").waitFor();
+    assert.deepEqual(await execute("SELECT count(*) FROM notes"), [[253]]);
   });
 
   test("reports the failure of a script that shares state like that of any other", async () => {
@@ -167,7 +177,7 @@ describe("the editor", () => {
     for (const [first, second, failure, count] of /** @type {const} */ ([
       ["PRAGMA recursive_triggers = ON", insert, kept, 251],
       [insert, "SELECT last_insert_rowid()", kept, 252],
-      ["CREATE TEMP TABLE few (a)", insert, "Statement 3 of 4 failed. Nothing was changed", 252],
+      ["CREATE TEMP TABLE few (a)", "INSERT INTO few VALUES (1)", kept, 252],
     ])) {
       await run(page, `${first};\n${second};\nSELECT nmae FROM users;\nDELETE FROM notes`);
       assert.ok((await page.locator("#results > :first-child").innerText()).startsWith(failure), first);
@@ -193,6 +203,15 @@ describe("the editor", () => {
         assert.match(await page.locator("#results").innerText(), refusal, sql);
       }
     }
+  });
+
+  test("does not report a write as failed whose result was left out", async () => {
+    const { page } = await visit(`${address}#sql`);
+    const results = [{ error: "done, but its result is left out: more than 16 MiB" }, { rows_affected: 1 }];
+    await page.route(/db\/request/, (route) => route.fulfill({ json: { results } }));
+    await run(page, "BEGIN; INSERT INTO notes VALUES (1) RETURNING *; INSERT INTO notes VALUES (2); COMMIT");
+    assert.doesNotMatch(await page.locator("#results").innerText(), /rolled back|failed/);
+    await page.getByText("1 row changed").waitFor();
   });
 
   test("says that a write has changed no row, and keeps its text through a reload", async () => {

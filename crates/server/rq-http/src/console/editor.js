@@ -284,7 +284,8 @@ async function send(statements, isTransaction, { level, signal }) {
   }
   const { results, error } = parse(body);
   if (error !== undefined) throw new Error(error);
-  const isDenied = (/** @type {Result} */ { error }) => isReadOnly && error?.includes("attempt to change database");
+  const isDenied = (/** @type {Result} */ { error }) =>
+    isReadOnly && /attempt to change database|"EXCEPT"/.test(error ?? "");
   return results.map((/** @type {Result} */ result) =>
     isDenied(result) ? { error: "Permission denied. Writing needs the permission execute." } : result,
   );

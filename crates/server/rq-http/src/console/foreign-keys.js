@@ -18,6 +18,7 @@ import { keywords } from "./statements.js";
 const choice = byId("foreign-keys", HTMLSelectElement);
 rememberChoice(choice);
 
+const ADDED = "/* added by the console */";
 const SWITCH = 'set "Foreign keys" below the SQL editor to';
 
 /**
@@ -76,6 +77,14 @@ export function withAdvice(pragma, result) {
 }
 
 /**
+ * Whether the console has added a statement to the user's script.
+ * @param {string} statement
+ */
+export function isAdded(statement) {
+  return statement.endsWith(ADDED);
+}
+
+/**
  * Encloses each `DROP TABLE` outside a transaction, and the statements after it, in a transaction. The node can then
  * roll the drop back if it leaves an orphan.
  * @param {string[]} statements
@@ -86,15 +95,15 @@ export function withAtomicDrops(statements) {
   for (const statement of statements) {
     const words = keywords(statement);
     if (state === "added" && /^(begin|vacuum|pragma foreign_keys)\b/.test(words)) {
-      enclosed.push("COMMIT");
+      enclosed.push(`COMMIT ${ADDED}`);
       state = "none";
     } else if (state === "none" && words.startsWith("drop table ")) {
-      enclosed.push("BEGIN");
+      enclosed.push(`BEGIN ${ADDED}`);
       state = "added";
     }
     enclosed.push(statement);
     if (state === "none" && /^(begin|savepoint)\b/.test(words)) state = "own";
     if (state === "own" && /^(commit|end|rollback(?!.* to ))\b/.test(words)) state = "none";
   }
-  return state === "added" ? [...enclosed, "COMMIT"] : enclosed;
+  return state === "added" ? [...enclosed, `COMMIT ${ADDED}`] : enclosed;
 }

@@ -4,6 +4,7 @@
 // each BEGIN … COMMIT block is one transactional request, which concurrent writes cannot abort. Every request repeats
 // the script's settings so far. Any other script runs in the session, statement by statement.
 
+import { isAdded } from "./foreign-keys.js";
 import { plural } from "./format.js";
 import * as session from "./session.js";
 import { keywords, unquoted } from "./statements.js";
@@ -15,7 +16,8 @@ import { keywords, unquoted } from "./statements.js";
  * @typedef {object} Batch
  * @property {number} first the index in the script of its first statement
  * @property {string[]} statements
- * @property {"single" | "setting" | "commit" | "rollback"} kind a statement, a PRAGMA, or a transaction with this end
+ * @property {"single" | "setting" | "commit" | "rollback" | "merged"} kind a statement, a PRAGMA, a transaction with this
+ *   end, or several of those as one transaction
  */
 
 /**
@@ -31,7 +33,9 @@ import { keywords, unquoted } from "./statements.js";
 /** A PRAGMA that lasts for its request. */
 const SETTING =
   /^pragma (\w+ \. )?(foreign_keys|defer_foreign_keys|recursive_triggers|case_sensitive_like|legacy_alter_table|ignore_check_constraints|writable_schema|reverse_unordered_selects|automatic_index|analysis_limit|(full|short)_column_names) [=(]/;
-const TEMPORARY = /^create temp(orary)? |^create [^(]*\btemp \. /;
+/** Captures the kind and the name of a temporary object. */
+const TEMPORARY =
+  /^create (?=temp(?:orary)? |[^(]*\btemp \. ).*?\b(table|view|trigger|index) (?:if not exists )?(?:temp \. )?(\S+)/;
 /** A function whose result depends on the earlier statements of the same request. */
 const COUNTER = /\b(last_insert_rowid|changes|total_changes) \(/;
 
@@ -48,50 +52,52 @@ const TRANSACTION_END = /^(commit|end|rollback)( transaction( \S+)?)?$/;
  */
 export async function runScript(statements, isAtomic, send, options) {
   if (session.transaction.state !== "none") return runInSession(statements, options);
-  if (isAtomic && !statements.every((statement) => SETTING.test(keywords(statement)))) {
-    return runBatches([{ first: 0, statements, kind: "commit" }], statements.length, true, send);
+  if (statements.every((statement) => SETTING.test(keywords(statement)))) {
+    throw new Error("Not run: a setting lasts only for its request. Run it together with the statements that need it.");
   }
+  if (isAtomic) return runBatches([{ first: 0, statements, kind: "commit" }], statements, true, send);
 
-  const { batches, isClosed, needs } = plan(statements);
+  const { batches, isClosed, needsSession } = plan(statements);
   if (!isClosed) return runInSession(statements, options);
-  if (needs === "transaction") return runAsOneTransaction(statements, send);
-  if (needs === "session") return runInSession(statements, options, true);
-  return runBatches(batches, statements.length, false, send);
+  const merged = mergeForTemporaryObjects(batches, needsSession);
+  if (merged !== undefined) {
+    const note = "Temporary objects last for one transaction, so the statements that use them are run as one.";
+    return { ...(await runBatches(merged, statements, false, send)), note };
+  }
+  return needsSession ? runInSession(statements, options, true) : runBatches(batches, statements, false, send);
 }
 
 /**
- * Runs a script whose temporary objects must outlast its transactions, which therefore become savepoints.
- * @param {string[]} statements
- * @param {Send} send
- * @returns {Promise<Report>}
+ * Joins the batches from the one that creates a temporary object to the last one that may use it.
+ * @param {Batch[]} batches
+ * @param {boolean} sharesMore whether the statements also share other state, so that all must be joined
+ * @returns {Batch[] | undefined} nothing if each object is used only in its own transaction
  */
-async function runAsOneTransaction(statements, send) {
-  const note = "Temporary objects last for one transaction, so the script is run as one.";
-  const words = statements.map(keywords);
-  const others = words.flatMap((it, at) => (SETTING.test(it) ? [] : [at]));
-  if (words.slice(others[0], others.at(-1)).some((it) => /^pragma (\w+ \. )?foreign_keys [=(]/.test(it))) {
-    throw new Error(`Not run. ${note} PRAGMA foreign_keys has no effect within it: put it first.`);
-  }
+function mergeForTemporaryObjects(batches, sharesMore) {
+  const words = batches.map(({ statements }) => statements.map(keywords));
+  const objects = words.flat().flatMap((it) => (TEMPORARY.test(it) ? [TEMPORARY.exec(it) ?? []] : []));
+  if (objects.length === 0) return undefined;
+  const names = new Set(objects.map(([, , name]) => unquoted(name)));
+  const isImplicit = sharesMore || objects.some(([, kind]) => kind === "trigger");
+  const mayUse = (/** @type {string} */ it) =>
+    isImplicit ? !/^(pragma|vacuum)\b/.test(it) : it.split(" ").some((word) => names.has(unquoted(word)));
 
-  const nested = words.map((it, at) => {
-    if (TRANSACTION_START.test(it)) return "SAVEPOINT rq_console";
-    if (!TRANSACTION_END.test(it)) return statements[at];
-    return it.startsWith("rollback") ? "ROLLBACK TO rq_console" : "RELEASE rq_console";
-  });
-  const report = await runBatches([{ first: 0, statements: nested, kind: "commit" }], statements.length, true, send);
-  const results = report.results.map(({ result }, at) => ({ statement: statements[at] ?? "COMMIT", result }));
-  return { ...report, results, note };
+  const start = words.findIndex((all) => all.some((it) => (sharesMore ? mayUse(it) : TEMPORARY.test(it))));
+  const end = words.findLastIndex((all) => all.some((it) => TEMPORARY.test(it) || mayUse(it))) + 1;
+  if (end - start === 1) return undefined;
+  const statements = batches.slice(start, end).flatMap((batch) => batch.statements);
+  return batches.toSpliced(start, end - start, { first: batches[start].first, statements, kind: "merged" });
 }
 
 /**
  * Runs a script without a session.
  * @param {Batch[]} batches
- * @param {number} total the number of statements
+ * @param {string[]} script
  * @param {boolean} isAtomic
  * @param {Send} send
  * @returns {Promise<Report>}
  */
-async function runBatches(batches, total, isAtomic, send) {
+async function runBatches(batches, script, isAtomic, send) {
   /** @type {Report["results"]} */
   const results = [];
   /** @type {string[]} */
@@ -106,21 +112,19 @@ async function runBatches(batches, total, isAtomic, send) {
       found = await sendBatch(batch, sendWithSettings);
     } catch (error) {
       if (batch.first === 0) throw error;
-      return { results, failure: describeStop(batch.first + 1, total, error, results.length) };
+      return { results, failure: describeStop(script, batch.first + 1, error, results.length) };
     }
     settings = settingsAfter(batch, settings);
     const earlier = [...results];
     results.push(...found.map((result, at) => ({ statement: batch.statements[at] ?? "COMMIT", result })));
     const failed = found.findIndex(isFailure);
     if (failed === -1) continue;
-    if (total === 1 && !isAtomic) return { results };
-    const number = Math.min(total, batch.first + failed + 1);
-    const undone = isAtomic
-      ? "Nothing was changed: the transaction was rolled back."
-      : batch.kind === "single" || batch.kind === "setting"
-        ? ""
-        : "Its transaction was rolled back.";
-    return { results, failure: describeFailure(number, total, undone, earlier.length) };
+    if (script.length === 1 && !isAtomic) return { results };
+    let fate = batch.kind === "single" || batch.kind === "setting" ? "" : "Its transaction was rolled back.";
+    if (batch.kind === "merged")
+      fate = `It was rolled back with all from statement ${count(script, batch.first + 1)} on.`;
+    if (isAtomic) fate = "Nothing was changed: the transaction was rolled back.";
+    return { results, failure: describeFailure(script, batch.first + failed + 1, fate, earlier.length) };
   }
   return { results };
 }
@@ -148,15 +152,14 @@ async function runInSession(statements, options, rollsBack = false) {
   /** @type {Report["results"]} */
   const results = [];
   const { transaction } = session;
-  const total = statements.length;
   let committed = 0;
   try {
     for (const statement of statements) {
       const wasOpen = transaction.state !== "none";
       const result = await session.run(statement, options);
       results.push({ statement, result });
-      if (result.error === undefined) {
-        if (transaction.state === "none") committed = results.length;
+      if (result.error === undefined || (!isFailure(result) && transaction.state !== "aborted")) {
+        if (transaction.state === "none" && !keywords(statement).startsWith("rollback")) committed = results.length;
         continue;
       }
       if (rollsBack && transaction.state !== "none") await session.run("ROLLBACK", options);
@@ -164,47 +167,58 @@ async function runInSession(statements, options, rollsBack = false) {
       if (wasOpen && transaction.state === "none" && !result.error.includes("outcome unknown")) {
         fate = "The transaction was rolled back.";
       }
-      return {
-        results,
-        failure: total === 1 ? fate || undefined : describeFailure(results.length, total, fate, committed),
-      };
+      if (statements.length === 1) return { results, failure: fate || undefined };
+      return { results, failure: describeFailure(statements, results.length, fate, committed) };
     }
     return { results };
   } catch (error) {
     if (results.length === 0) throw error;
-    return { results, failure: describeStop(results.length + 1, total, error, committed) };
+    return { results, failure: describeStop(statements, results.length + 1, error, committed) };
   } finally {
     if (transaction.state === "none") session.close();
   }
 }
 
 /**
+ * How many of the first statements of a script are the user's own.
+ * @param {string[]} script
+ * @param {number} [length]
+ */
+function count(script, length) {
+  return script.slice(0, length).filter((statement) => !isAdded(statement)).length;
+}
+
+/**
  * Says which statement failed, and what became of the others.
- * @param {number} number of the statement, from 1
- * @param {number} total
+ * @param {string[]} script
+ * @param {number} position of the statement, from 1
  * @param {string} fate of its transaction
  * @param {number} committed how many statements are in effect
  */
-function describeFailure(number, total, fate, committed) {
+function describeFailure(script, position, fate, committed) {
+  const number = count(script, position);
+  const total = count(script);
   const rest = number === total ? "" : `${plural(total - number, "statement was", "statements were")} not run.`;
-  return [`Statement ${number} of ${total} failed.`, fate, rest, kept(committed)].filter(Boolean).join(" ");
+  const parts = [`Statement ${number} of ${total} failed.`, fate, rest, kept(count(script, committed))];
+  return parts.filter(Boolean).join(" ");
 }
 
 /**
  * Says at which statement a request failed.
- * @param {number} number of the statement, from 1
- * @param {number} total
+ * @param {string[]} script
+ * @param {number} position of the statement, from 1
  * @param {unknown} error
  * @param {number} committed how many statements are in effect
  */
-function describeStop(number, total, error, committed) {
+function describeStop(script, position, error, committed) {
   const cause = error instanceof Error ? error.message : String(error);
-  return `Stopped at statement ${number} of ${total}. ${cause} ${kept(committed)}`;
+  const number = count(script, position - 1) + 1;
+  return `Stopped at statement ${number} of ${count(script)}. ${cause} ${kept(count(script, committed))}`;
 }
 
 /**
  * Divides a script into requests. Tells whether it ends all its transactions, and whether its statements share state
- * that needs a session, or one transaction.
+ * that only a session keeps.
  * @param {string[]} statements
  */
 function plan(statements) {
@@ -214,23 +228,18 @@ function plan(statements) {
   let open;
   /** @type {string | undefined} A savepoint outside of BEGIN, which starts a transaction too. */
   let savepoint;
-  /** @type {"session" | "transaction" | undefined} */
-  let needs;
-  let hasInserted = false;
-  // The node refuses a request that consists of settings that it would forget.
-  const usesSettings = statements.some((statement) => !SETTING.test(keywords(statement)));
+  let needsSession = false;
+  let firstWrite = Infinity;
 
   for (const [first, statement] of statements.entries()) {
     const words = keywords(statement);
     const [, verb, name] = /^(savepoint|release)(?: savepoint)? (.+)$/.exec(words) ?? [];
     if (verb === "savepoint" && open === undefined) savepoint ??= unquoted(name);
 
-    const readsCounter = COUNTER.test(words) && !words.startsWith("create ");
-    if (savepoint !== undefined) needs ??= "session";
-    if (readsCounter && first > 0 && (!hasInserted || words.includes("total_changes ("))) needs ??= "session";
-    if (TEMPORARY.test(words) && statements.length > 1) needs = "transaction";
-    hasInserted =
-      open !== undefined && !TRANSACTION_END.test(words) && (hasInserted || /^(insert|replace) /.test(words));
+    // A counter may show a write of an earlier request.
+    const readsCounter = COUNTER.test(words) && !/^create (temp |temporary )?(trigger|view) /.test(words);
+    needsSession ||= savepoint !== undefined || (readsCounter && firstWrite < (open?.first ?? first));
+    if (/^(insert|replace|update|delete|with) /.test(words)) firstWrite = Math.min(firstWrite, first);
 
     if (TRANSACTION_END.test(words) || (verb === "release" && unquoted(name) === savepoint)) savepoint = undefined;
     if (open !== undefined) {
@@ -239,13 +248,13 @@ function plan(statements) {
       open.kind = words.startsWith("rollback") ? "rollback" : "commit";
       open = undefined;
     } else {
-      const kind = usesSettings && SETTING.test(words) ? "setting" : "single";
+      const kind = SETTING.test(words) ? "setting" : "single";
       const batch = /** @type {Batch} */ ({ first, statements: [statement], kind });
       batches.push(batch);
       if (TRANSACTION_START.test(words)) open = batch;
     }
   }
-  return { batches, isClosed: open === undefined && savepoint === undefined, needs };
+  return { batches, isClosed: open === undefined && savepoint === undefined, needsSession };
 }
 
 /**
@@ -258,6 +267,7 @@ async function sendBatch({ statements, kind }, send) {
   if (kind === "single") return send(statements, false);
   // The node accepts a setting on its own only in a transactional request.
   if (kind === "setting") return send(statements, true);
+  if (kind === "merged") return send(statements.map(asSavepoint), true);
   if (kind === "rollback") {
     return send(["SAVEPOINT rq_console", ...statements.slice(1, -1), "ROLLBACK TO rq_console"], true);
   }
@@ -265,6 +275,17 @@ async function sendBatch({ statements, kind }, send) {
   const body = statements.slice(1, -1);
   const results = body.length === 0 ? [] : await send(body, true);
   return results.some(isFailure) ? [{}, ...results] : [{}, ...results, {}];
+}
+
+/**
+ * Turns the start or the end of a transaction into that of a savepoint.
+ * @param {string} statement
+ */
+function asSavepoint(statement) {
+  const words = keywords(statement);
+  if (TRANSACTION_START.test(words)) return "SAVEPOINT rq_console";
+  if (!TRANSACTION_END.test(words)) return statement;
+  return words.startsWith("rollback") ? "ROLLBACK TO rq_console" : "RELEASE rq_console";
 }
 
 /**
@@ -280,7 +301,7 @@ function isBlock(statements) {
  * @param {Result} result
  */
 function isFailure({ error }) {
-  return error !== undefined && !error.startsWith("result too large");
+  return error !== undefined && !/^(result too large|done, but its result is left out)/.test(error);
 }
 
 /**
