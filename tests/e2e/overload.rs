@@ -177,3 +177,54 @@ fn a_write_that_has_waited_for_a_leader_is_not_sent_after_its_input_has_ended() 
     cluster.wait_leader();
     assert_eq!(strong_count(cluster.node(follower)), 1);
 }
+
+#[test]
+fn no_later_write_of_an_abandoned_pipeline_commits_after_a_strong_read() {
+    let cluster = start();
+    let execute = |sql: &str| json!({ "type": "execute", "stmt": { "sql": sql } });
+    let requests = [execute(&format!("SELECT {COSTLY}")), execute("INSERT INTO t VALUES (1)")];
+    let pipeline = Request::post("/v3/pipeline", json!({ "requests": requests }).to_string());
+
+    for member in [cluster.wait_leader(), cluster.a_follower()] {
+        let node = cluster.node(member);
+        let mut client = node.connect();
+        client.send(&pipeline).unwrap();
+        client.close_sending().unwrap();
+        thread::sleep(Duration::from_millis(50));
+
+        let settled = strong_count(node);
+        client.receive_to_end().unwrap();
+        assert_eq!(strong_count(node), settled);
+    }
+}
+
+#[test]
+fn waiting_writes_do_not_lock_out_a_commit_or_a_cheap_read() {
+    let flags =
+        ["-limit-concurrent-requests", "40", "-limit-lock-idle", "1m", "-limit-lock-hold", "1m"];
+    let node = Node::builder().flags(flags).start();
+    node.execute(r#"["CREATE TABLE t (a)"]"#);
+    node.request(&costly_write());
+    let mut holder = Stream::new("");
+    holder.all(&node, &["BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)"]);
+
+    let mut clients = send_burst(&node, &costly_write());
+    wait_until("the waiting room is full", || waiting(&node, "write") >= 40);
+    let refusal = clients.pop().unwrap().receive().unwrap();
+    assert!(refusal.status == 503 && refusal.header("Retry-After").is_some(), "{}", refusal.text());
+    wait_until("a cheap read is served", || node.get("/db/query?q=SELECT+7").status == 200);
+    holder.all(&node, &["COMMIT"]);
+}
+
+#[test]
+fn a_strong_transaction_waits_for_the_next_leader() {
+    let mut cluster = Cluster::builder(3).errors_expected().start();
+    let leader = cluster.wait_leader();
+    let follower = cluster.a_follower();
+    cluster.kill(leader);
+
+    let mut reader = Stream::new("");
+    reader.options = "/level/strong";
+    reader.all(cluster.node(follower), &["BEGIN"]);
+    assert_eq!(reader.run(cluster.node(follower), "SELECT count(*) FROM sqlite_schema"), "0");
+}

@@ -168,7 +168,12 @@ impl Service {
             }
             _ => &self.requests,
         };
-        let limit = self.limits().requests_max;
+
+        // Requests that wait for their turn must not lock out cheap ones, or the holder of the write lock.
+        let limit = match (self.limits().requests_max, self.slot.get()) {
+            (limit @ 1.., Some(node)) => limit.saturating_add(node.waiting_requests()),
+            (limit, _) => limit,
+        };
         let mut admission = Admission { in_progress, limit, is_held: false };
         admission.take().then_some(admission)
     }

@@ -263,7 +263,8 @@ fn health_requests_have_a_separate_limit() {
     busy.send(format!("GET {ENDLESS} HTTP/1.1\r\nHost: x\r\n\r\n"));
     let running = || fixture.slot.get().unwrap().status().database.readers_busy == 1;
     eventually("the read runs", running);
-    assert_eq!(fixture.get("/nodes").status, 503);
+    assert_eq!(fixture.get("/db/query?q=SELECT+1").status, 503);
+    assert_eq!(fixture.get("/nodes").status, 200);
     assert_eq!(fixture.get("/status").status, 200);
     assert_eq!(fixture.get("/readyz").status, 200);
 }

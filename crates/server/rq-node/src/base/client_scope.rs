@@ -4,13 +4,14 @@
 //! in between needs to know. A spawned task that writes for a client must run in [`ClientScope::current`].
 
 use std::sync::{
-    Arc, Mutex,
+    Arc, Mutex, OnceLock,
     atomic::{AtomicBool, Ordering},
 };
 
 use rq_api::error::Code;
 use rq_history::{Origin, WriteId};
 use rq_sync::lock;
+use tokio::time::Instant;
 
 use crate::Error;
 
@@ -34,6 +35,9 @@ struct Attribution {
     end_of_input: Option<Arc<AtomicBool>>,
     /// Whether an earlier part of the request, or of its transaction, has been admitted.
     is_admitted: AtomicBool,
+    /// When the first statement of a session's request began, and whether another has begun since.
+    first_statement: OnceLock<Instant>,
+    has_later_statement: AtomicBool,
 }
 
 /// What was running when a user cancelled the log entry that contains a request.
@@ -60,6 +64,8 @@ impl ClientScope {
                 cancel_target: Mutex::default(),
                 end_of_input,
                 is_admitted: AtomicBool::new(false),
+                first_statement: OnceLock::new(),
+                has_later_statement: AtomicBool::new(false),
             })
         }))
     }
@@ -73,6 +79,22 @@ impl ClientScope {
             return Err(Error::Refused(Code::Overloaded, message.to_owned()));
         }
         Ok(())
+    }
+
+    /// Records that a session begins a statement, or several that are sent together.
+    pub(crate) fn begin_statement(&self) {
+        if let Some(attribution) = &self.0
+            && attribution.first_statement.set(Instant::now()).is_err()
+        {
+            attribution.has_later_statement.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// When the request began its first statement, unless that is the running one.
+    pub(crate) fn earlier_statements_began(&self) -> Option<Instant> {
+        let attribution = self.0.as_ref()?;
+        let began = *attribution.first_statement.get()?;
+        attribution.has_later_statement.load(Ordering::Relaxed).then_some(began)
     }
 
     /// Whether the request has been admitted, so that its further statements are preferred.

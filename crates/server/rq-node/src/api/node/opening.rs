@@ -243,6 +243,7 @@ fn check_compatibility(options: &Options, stores: &Stores) -> Result<(), OpenErr
 fn router(base: &Arc<BaseLayer>, consensus: &Consensus) -> Arc<Router> {
     Arc::new(Router {
         leader_missed: tokio::sync::Notify::new(),
+        last_strong_read: std::sync::Mutex::default(),
         write_slots: WriteSlots::new(base.options.transactions.lock_waiters),
         consensus: consensus.clone(),
         client: Client::new(Arc::clone(&base.environment.network), Arc::clone(&base.identity)),

@@ -220,7 +220,7 @@ impl Inner {
     ) -> Result<AcceptedRequest<'_>, Error> {
         let Reads { admission, shapes, .. } = &*self.serving.reads;
         let demand = shapes.demand(&request.statements);
-        let turn = admission.forward(&demand, attempt.time_left()).await?;
+        let turn = admission.forward(&demand, attempt.may_write, attempt.time_left()).await?;
         if attempt.may_write && turn.as_ref().is_some_and(|turn| turn.waited.is_some()) {
             ClientScope::current().check_delayed_write()?;
         }
@@ -317,6 +317,11 @@ impl Node {
             // No second attempt is possible, so the request need not be copied.
             let can_tag = Inner::can_tag(&request);
             let scope = ClientScope::current();
+            if request.kind != RequestKind::Query
+                && inner.replication.router.may_have_been_checked(&Leader::Local)
+            {
+                scope.check_delayed_write()?;
+            }
             if can_tag && scope.origin().is_some_and(|origin| origin.queued_requests > 0) {
                 return Box::pin(inner.run_queued_batch(request, route)).await;
             }
@@ -362,6 +367,11 @@ impl Node {
     /// How reads, writes and forwarded requests wait for admission, with the name of each kind.
     pub fn admission_status(&self) -> [(&'static str, crate::GateStatus); 3] {
         self.inner().serving.reads.admission.status()
+    }
+
+    /// The number of requests that wait for admission. They hold almost no resources.
+    pub fn waiting_requests(&self) -> usize {
+        self.inner().serving.reads.admission.waiting()
     }
 
     /// The long-running reads on this node.

@@ -65,6 +65,7 @@ impl LowerLayers {
         let Self { base, state, replication } = self;
         let lock = Arc::new(WriteLock::new(base.options.transactions, Arc::clone(&base.metrics)));
         let writes = self.writes(Arc::clone(&lock));
+        lock.share_time_with(&writes.admission);
         let are_writes_blocked = {
             let lock = Arc::clone(&lock);
             let writes = Arc::clone(&writes);
@@ -140,7 +141,7 @@ impl LowerLayers {
             ),
             refusal: Mutex::default(),
             admission: Arc::new(Admission::new(
-                base.options.limits.memory_bytes,
+                &base.options,
                 Arc::clone(&state.progress),
                 Arc::downgrade(replication),
             )),

@@ -46,6 +46,7 @@ impl Session {
         statements: Vec<SessionStatement>,
         caller: &Caller,
     ) -> Result<AtomicOutcome, Error> {
+        crate::ClientScope::current().begin_statement();
         self.has_failed_commit = false;
         let writes = statements.iter().any(|statement| statement.intent.is_write());
         if writes && !caller.may_write {
@@ -97,6 +98,7 @@ impl Session {
         text: String,
         caller: &Caller,
     ) -> Result<(), (usize, SessionError)> {
+        crate::ClientScope::current().begin_statement();
         self.has_failed_commit = false;
         if !caller.may_write {
             return Err((0, may_not_write()));

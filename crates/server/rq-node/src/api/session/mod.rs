@@ -236,6 +236,7 @@ impl Session {
         caller: &Caller,
         sink: &mut Option<RowSink>,
     ) -> Result<StatementOutput, SessionError> {
+        crate::ClientScope::current().begin_statement();
         intent.check()?;
         self.abort_if_in_doubt();
         let follows_failed_commit = std::mem::take(&mut self.has_failed_commit);

@@ -10,9 +10,13 @@
 //! then fails with "leader not found". If a leader does not respond, this wait starts again. If a new leader is known
 //! by then, the request goes there, as long as its timeout has not expired.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use rq_security::Credentials;
+use rq_sync::lock;
 use tokio::time::Instant;
 
 use crate::{
@@ -61,6 +65,8 @@ pub(crate) struct Router {
     /// Notified when a request begins to wait for a leader.
     pub(crate) leader_missed: tokio::sync::Notify,
     pub(crate) write_slots: WriteSlots,
+    /// When this node, as the leader, last began to settle writes for a strong read.
+    pub(crate) last_strong_read: Mutex<Option<Instant>>,
 
     pub(crate) consensus: Consensus,
     pub(crate) client: Client,
@@ -178,7 +184,7 @@ impl Router {
     /// Finds the leader, waiting for one if there is none just now.
     pub(crate) async fn find_leader(&self, attempt: &mut Attempt<'_>) -> Result<Leader, Error> {
         let found = self.wait_for_leader(attempt).await?;
-        if attempt.may_write && attempt.has_waited {
+        if attempt.may_write && (attempt.has_waited || self.may_have_been_checked(&found)) {
             crate::ClientScope::current().check_delayed_write()?;
         }
         attempt.last_leader = Some(match &found {
@@ -186,6 +192,23 @@ impl Router {
             Leader::Remote(leader) => leader.id.clone(),
         });
         Ok(found)
+    }
+
+    /// Records that a client may be checking whether a write of its own has taken effect.
+    pub(crate) fn record_strong_read(&self) {
+        *lock(&self.last_strong_read) = Some(Instant::now());
+    }
+
+    /// Whether a strong read may have come while the earlier statements of this request ran. That
+    /// read has not waited for the later ones. Only the leader knows of all such reads.
+    pub(crate) fn may_have_been_checked(&self, leader: &Leader) -> bool {
+        let Some(began) = crate::ClientScope::current().earlier_statements_began() else {
+            return false;
+        };
+        match leader {
+            Leader::Local => lock(&self.last_strong_read).is_some_and(|read| read >= began),
+            Leader::Remote(_) => true,
+        }
     }
 
     async fn wait_for_leader(&self, attempt: &mut Attempt<'_>) -> Result<Leader, Error> {

@@ -3,7 +3,10 @@
 use std::{
     collections::BTreeMap,
     fmt,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
@@ -21,9 +24,6 @@ use crate::{Error, base::observe::cost::Demand};
 
 /// How often the capacity is checked while requests wait, since it also changes with time.
 const CHECK_INTERVAL: Duration = Duration::from_millis(25);
-/// How many costly requests may wait. The rest of `-limit-concurrent-requests` remains for cheap
-/// ones, and for the holder of the write lock.
-const COSTLY_WAITING_MAX: usize = 3072;
 
 /// The first request of a shape may well be cheap, which only running it can show. It keeps the
 /// preference unless this many others have it, as they do if every costly request has a new shape.
@@ -32,8 +32,43 @@ const PREFERRED_BEFORE_NEW_MAX: usize = 8;
 /// Whether a request of the given cost may join those that are running.
 type HasCapacity = dyn Fn(&Running, Duration) -> bool + Send + Sync;
 
+/// Limits the requests that wait at all gates together.
+#[derive(Debug)]
+pub(super) struct WaitingRoom {
+    occupants: AtomicUsize,
+    /// From this number on, new costly requests are refused. Others may fill half as many places more.
+    costly_max: usize,
+}
+
+impl WaitingRoom {
+    pub(super) fn new(costly_max: usize) -> Arc<Self> {
+        Arc::new(Self { occupants: AtomicUsize::new(0), costly_max })
+    }
+
+    pub(super) fn occupants(&self) -> usize {
+        self.occupants.load(Ordering::Relaxed)
+    }
+
+    fn is_full_for(&self, demand: &Demand, class: Class) -> bool {
+        let is_costly = class == Class::Ordinary && demand.is_measured();
+        let extra = if is_costly { 0 } else { self.costly_max / 2 };
+        self.occupants() >= self.costly_max.saturating_add(extra)
+    }
+
+    fn enter(&self, demand: &Demand) {
+        self.occupants.fetch_add(1, Ordering::Relaxed);
+        demand.begin_waiting();
+    }
+
+    fn leave(&self, demand: &Demand) {
+        self.occupants.fetch_sub(1, Ordering::Relaxed);
+        demand.end_waiting();
+    }
+}
+
 /// Admits requests to one resource.
 pub(super) struct Gate {
+    room: Arc<WaitingRoom>,
     has_capacity: Box<HasCapacity>,
     state: Mutex<State>,
     /// Held by the one waiting request that checks the capacity periodically.
@@ -113,6 +148,7 @@ impl Running {
 
 impl Gate {
     pub(super) fn new(
+        room: &Arc<WaitingRoom>,
         has_capacity: impl Fn(&Running, Duration) -> bool + Send + Sync + 'static,
     ) -> Arc<Self> {
         let state = State {
@@ -123,6 +159,7 @@ impl Gate {
             refusals: 0,
         };
         Arc::new(Self {
+            room: Arc::clone(room),
             has_capacity: Box::new(has_capacity),
             state: Mutex::new(state),
             checker: tokio::sync::Mutex::default(),
@@ -132,7 +169,7 @@ impl Gate {
     /// Waits for a turn.
     ///
     /// # Errors
-    /// The timeout has expired, or too many costly requests wait.
+    /// The timeout has expired, or too many requests wait.
     pub(super) async fn admit(
         self: &Arc<Self>,
         demand: &Demand,
@@ -162,10 +199,7 @@ impl Gate {
         let mut signal = None;
         if state.line.len() == 0 && (self.has_capacity)(&state.running, cost) {
             state.running.add(ticket, cost, now);
-        } else if class == Class::Ordinary
-            && demand.is_measured()
-            && state.line.ordinary_len() >= COSTLY_WAITING_MAX
-        {
+        } else if self.room.is_full_for(demand, class) {
             state.refusals += 1;
             return Err(Error::Overloaded);
         } else {
@@ -174,7 +208,7 @@ impl Gate {
             let class = if is_preferred { Class::InOrder } else { class };
             let (admitted, receiver) = oneshot::channel();
             signal = Some(receiver);
-            demand.begin_waiting();
+            self.room.enter(demand);
             let request = Request { demand: demand.clone(), admitted };
             state.line.push(ticket, Waiting { class, since: now, request });
         }
@@ -224,7 +258,7 @@ impl Gate {
             let Some(waiting) = state.line.admit(ticket, cost) else { return };
             state.running.add(ticket, cost, now);
             state.total_wait += now - waiting.since;
-            waiting.request.demand.end_waiting();
+            self.room.leave(&waiting.request.demand);
             waiting.request.admitted.send(()).ok();
         }
     }
@@ -248,7 +282,7 @@ impl Drop for Turn {
             self.gate.admit_waiting(state);
         } else if let Some(waiting) = state.line.abandon(self.ticket, Instant::now()) {
             state.total_wait += waiting.since.elapsed();
-            waiting.request.demand.end_waiting();
+            self.gate.room.leave(&waiting.request.demand);
         }
     }
 }

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | The leader's writer | Writes that cost [`WRITE_BUDGET`] in all, and none during a long entry |
 //! | Threads for cheap, medium and heavy reads | For each kind, as many as the cores can serve. Reads that have run far longer than expected count only towards a limit that follows from the memory |
-//! | The connections to the leader | [`FORWARDED_MAX`] costly requests, so that cheap ones still find a place |
+//! | The connections to the leader | [`FORWARDED_WRITES_MAX`] costly writes and [`FORWARDED_READS_MAX`] costly reads, so that cheap ones still find a place |
 //!
 //! `policy` decides the order in which a gate admits its waiting requests, and `unsettled` lets a
 //! strong read wait for the writes that have arrived before it.
@@ -31,12 +31,12 @@ use tokio::task::JoinHandle;
 pub use self::gate::GateStatus;
 pub(crate) use self::gate::Turn;
 use self::{
-    gate::{Gate, Running},
+    gate::{Gate, Running, WaitingRoom},
     policy::Class,
     unsettled::UnsettledWrites,
 };
 use crate::{
-    ClientScope, Error, Impairment,
+    ClientScope, Error, Impairment, Options,
     base::observe::cost::Demand,
     replication::ReplicationLayer,
     state_machine::{current_entry::LONG_ENTRY, progress::Progress},
@@ -48,13 +48,15 @@ pub(crate) const CHEAP_COST: Duration = Duration::from_millis(5);
 const HEAVY_COST: Duration = Duration::from_millis(250);
 /// The cost of the writes that may be proposed and not yet applied, besides two round trips.
 const WRITE_BUDGET: Duration = Duration::from_millis(150);
-/// A running read leaves its core to a waiting one after this time, or after three times the cost
-/// of the waiting one if that is longer. So a report or a paused export blocks no other read.
+/// A running read leaves its core to a waiting one after three times the cost of the waiting one,
+/// within these bounds. So a report or a paused export blocks no other read.
 const READ_OVERDUE_MIN: Duration = Duration::from_millis(250);
+const READ_OVERDUE_MAX: Duration = Duration::from_secs(1);
 /// The memory for which a node may have one thread for reads of each kind.
 const MEMORY_PER_READ_THREAD: u64 = 32 << 20;
-/// How many costly requests a node forwards at a time. It may forward 240 writes in all.
-const FORWARDED_MAX: usize = 192;
+/// How many costly writes and reads a node forwards at a time. A connection carries 256 calls.
+const FORWARDED_WRITES_MAX: usize = 160;
+const FORWARDED_READS_MAX: usize = 64;
 /// The node is overloaded while a request has waited for this long.
 const OVERLOAD_WAIT: Duration = Duration::from_secs(1);
 
@@ -65,29 +67,34 @@ pub(crate) struct Admission {
     cheap_reads: Arc<Gate>,
     medium_reads: Arc<Gate>,
     heavy_reads: Arc<Gate>,
-    forwarded: Arc<Gate>,
+    forwarded_writes: Arc<Gate>,
+    forwarded_reads: Arc<Gate>,
+    room: Arc<WaitingRoom>,
     pub(crate) unsettled: Arc<UnsettledWrites>,
 }
 
 impl Admission {
     pub(crate) fn new(
-        memory_bytes: u64,
+        options: &Options,
         progress: Arc<Progress>,
         replication: Weak<ReplicationLayer>,
     ) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let threads = usize::try_from(memory_bytes / MEMORY_PER_READ_THREAD).unwrap_or(usize::MAX);
-        let threads = threads.clamp(8, 128);
+        let threads = options.limits.memory_bytes / MEMORY_PER_READ_THREAD;
+        let threads = usize::try_from(threads).unwrap_or(usize::MAX).clamp(8, 128);
+
+        // Three quarters of `-limit-concurrent-requests` may wait for the lock, and all of them here.
+        let room = WaitingRoom::new(options.transactions.lock_waiters.saturating_mul(4) / 3);
 
         // Reads also wait for the disk, so a core serves more than one.
         let reads = |active_max: usize| {
-            Gate::new(move |running: &Running, cost| {
-                let overdue = READ_OVERDUE_MIN.max(cost.saturating_mul(3));
+            Gate::new(&room, move |running: &Running, cost| {
+                let overdue = cost.saturating_mul(3).clamp(READ_OVERDUE_MIN, READ_OVERDUE_MAX);
                 running.count() < threads && running.younger_than(overdue) < active_max
             })
         };
 
-        let writes = Gate::new(move |running: &Running, _| {
+        let writes = Gate::new(&room, move |running: &Running, _| {
             let Some(replication) = replication.upgrade() else { return true };
             let consensus = &replication.consensus;
 
@@ -98,12 +105,15 @@ impl Admission {
             running.cost < WRITE_BUDGET + consensus.round_trips(2)
         });
 
+        let forwarded = |max| Gate::new(&room, move |running: &Running, _| running.count() < max);
         Self {
             writes,
             cheap_reads: reads(8 * cores),
             medium_reads: reads(2 * cores),
             heavy_reads: reads(cores.max(2)),
-            forwarded: Gate::new(|running: &Running, _| running.count() < FORWARDED_MAX),
+            forwarded_writes: forwarded(FORWARDED_WRITES_MAX),
+            forwarded_reads: forwarded(FORWARDED_READS_MAX),
+            room: Arc::clone(&room),
             unsettled: Arc::default(),
         }
     }
@@ -171,13 +181,25 @@ impl Admission {
     pub(crate) async fn forward(
         &self,
         demand: &Demand,
+        may_write: bool,
         timeout: Duration,
     ) -> Result<Option<Turn>, Error> {
         if !demand.is_measured() || demand.cost() < CHEAP_COST {
             return Ok(None);
         }
         let class = class_of_costly(&ClientScope::current());
-        self.forwarded.admit(demand, class, Some(timeout)).await.map(Some)
+        let gate = if may_write { &self.forwarded_writes } else { &self.forwarded_reads };
+        gate.admit(demand, class, Some(timeout)).await.map(Some)
+    }
+
+    /// The number of requests that wait at any gate.
+    pub(crate) fn waiting(&self) -> usize {
+        self.room.occupants()
+    }
+
+    /// Whether writes wait for their turn.
+    pub(crate) fn has_waiting_writes(&self) -> bool {
+        self.writes.status().waiting > 0
     }
 
     /// The state of the gates for reads, for writes and for forwarded requests, with those names.
@@ -192,7 +214,7 @@ impl Admission {
                     .fold(GateStatus::default(), GateStatus::merge),
             ),
             ("write", self.writes.status()),
-            ("forwarded", self.forwarded.status()),
+            ("forwarded", self.forwarded_writes.status().merge(self.forwarded_reads.status())),
         ]
     }
 
@@ -210,7 +232,7 @@ impl Admission {
 
 /// A pipeline or a transaction waits like other requests only once.
 fn class_of_costly(scope: &ClientScope) -> Class {
-    if scope.is_admitted() { Class::InOrder } else { Class::Ordinary }
+    if scope.is_admitted() { Class::Continued } else { Class::Ordinary }
 }
 
 /// Wraps `work` so that the turn ends with it, even if its client has gone before.

@@ -1,7 +1,8 @@
 //! The order in which waiting requests are admitted. Nothing here reads a clock or takes a lock.
 //!
-//! 1. Cheap requests, and others that keep their order, go before ordinary ones. After
-//!    [`PREFERRED_WORK_MAX`] of their work, one ordinary request goes, so that none starves.
+//! 1. Cheap requests, and others that keep their order, go first. The further statements of an
+//!    admitted request go before ordinary requests. After [`PREFERRED_WORK_MAX`] of either kind of
+//!    work, one request of the next kind goes, so that none starves.
 //! 2. Ordinary requests go in the order of their arrival.
 //! 3. While clients give up, the newest ordinary request goes first instead. The oldest belongs to
 //!    a client that is about to give up, so serving it would be wasted work.
@@ -26,6 +27,8 @@ pub(super) enum Class {
     Cheap,
     /// Preferred, whatever the request costs.
     InOrder,
+    /// A costly part of a pipeline or a transaction that has been admitted.
+    Continued,
     Ordinary,
 }
 
@@ -41,9 +44,12 @@ pub(super) struct Waiting<T> {
 #[derive(Debug)]
 pub(super) struct Line<T> {
     preferred: BTreeMap<u64, Waiting<T>>,
+    continued: BTreeMap<u64, Waiting<T>>,
     ordinary: BTreeMap<u64, Waiting<T>>,
-    /// The cost of the preferred requests that were admitted since the last ordinary one.
+    /// The cost of the preferred requests that were admitted since the last other one.
     preferred_work: Duration,
+    /// The cost of the continued requests that were admitted since the last ordinary one.
+    continued_work: Duration,
     /// When an ordinary request was last given up.
     last_abandoned: Option<Instant>,
     /// The longest recent wait of such a request, and when it ended.
@@ -54,47 +60,46 @@ impl<T> Line<T> {
     pub(super) fn new() -> Self {
         Self {
             preferred: BTreeMap::new(),
+            continued: BTreeMap::new(),
             ordinary: BTreeMap::new(),
             preferred_work: Duration::ZERO,
+            continued_work: Duration::ZERO,
             last_abandoned: None,
             longest_abandoned_wait: None,
         }
     }
 
     pub(super) fn len(&self) -> usize {
-        self.preferred.len() + self.ordinary.len()
+        self.preferred.len() + self.continued.len() + self.ordinary.len()
     }
 
     pub(super) fn preferred_len(&self) -> usize {
         self.preferred.len()
     }
 
-    pub(super) fn ordinary_len(&self) -> usize {
-        self.ordinary.len()
-    }
-
     /// When the request that has waited longest arrived.
     pub(super) fn oldest_arrival(&self) -> Option<Instant> {
-        let firsts = [&self.preferred, &self.ordinary].map(|class| class.values().next());
+        let firsts =
+            [&self.preferred, &self.continued, &self.ordinary].map(|class| class.values().next());
         firsts.into_iter().flatten().map(|waiting| waiting.since).min()
     }
 
     pub(super) fn push(&mut self, ticket: u64, waiting: Waiting<T>) {
         match waiting.class {
             Class::Cheap | Class::InOrder => self.preferred.insert(ticket, waiting),
+            Class::Continued => self.continued.insert(ticket, waiting),
             Class::Ordinary => self.ordinary.insert(ticket, waiting),
         };
     }
 
     /// The request to admit next, and its ticket.
     pub(super) fn next(&self, now: Instant) -> Option<(u64, &Waiting<T>)> {
-        let preferred = self.preferred.first_key_value();
-        let ordinary = self.next_ordinary(now);
-        let next = if self.preferred_work < PREFERRED_WORK_MAX {
-            preferred.or(ordinary)
-        } else {
-            ordinary.or(preferred)
+        let by_precedence = |first: Option<_>, second, work| {
+            if work < PREFERRED_WORK_MAX { first.or(second) } else { Option::or(second, first) }
         };
+        let continued = self.continued.first_key_value();
+        let costly = by_precedence(continued, self.next_ordinary(now), self.continued_work);
+        let next = by_precedence(self.preferred.first_key_value(), costly, self.preferred_work);
         next.map(|(ticket, waiting)| (*ticket, waiting))
     }
 
@@ -119,12 +124,21 @@ impl<T> Line<T> {
     /// Removes a request that is admitted at this cost.
     pub(super) fn admit(&mut self, ticket: u64, cost: Duration) -> Option<Waiting<T>> {
         if let Some(waiting) = self.preferred.remove(&ticket) {
-            if !self.ordinary.is_empty() {
+            if !self.continued.is_empty() || !self.ordinary.is_empty() {
                 self.preferred_work += cost;
             }
             return Some(waiting);
         }
+
         self.preferred_work = Duration::ZERO;
+        if let Some(waiting) = self.continued.remove(&ticket) {
+            if !self.ordinary.is_empty() {
+                self.continued_work += cost;
+            }
+            return Some(waiting);
+        }
+
+        self.continued_work = Duration::ZERO;
         self.ordinary.remove(&ticket)
     }
 
@@ -138,7 +152,7 @@ impl<T> Line<T> {
     /// Removes a request whose client has given up, unless it was admitted already.
     pub(super) fn abandon(&mut self, ticket: u64, now: Instant) -> Option<Waiting<T>> {
         let Some(waiting) = self.ordinary.remove(&ticket) else {
-            return self.preferred.remove(&ticket);
+            return self.preferred.remove(&ticket).or_else(|| self.continued.remove(&ticket));
         };
 
         let wait = now - waiting.since;

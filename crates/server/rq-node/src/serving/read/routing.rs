@@ -69,8 +69,13 @@ impl Reads {
             // this read.
             return Err(consensus.not_leader(&self.base.identity));
         }
-        if self.must_forward(request.level)? || self.would_wait_for_lag(&request, route) {
+        if self.must_forward(request.level)? {
             return Ok(RoutedRequest::ToLeader(request));
+        }
+        if self.would_wait_for_lag(&request, route)
+            && let Some(routed) = Box::pin(self.read_on_leader(&request, route)).await?
+        {
+            return Ok(routed);
         }
 
         // Establish the level.
@@ -172,7 +177,19 @@ impl Reads {
             && !self.replication.consensus.leads()
     }
 
-    /// Runs a read on a member that has finished a long entry; `None` if the read must run here.
+    /// Like [`Self::read_on`], on the leader, and only once the read may be forwarded.
+    async fn read_on_leader(
+        &self,
+        read: &Request,
+        route: &Route,
+    ) -> Result<Option<RoutedRequest>, Error> {
+        let Some(leader) = self.replication.consensus.leader() else { return Ok(None) };
+        let demand = self.shapes.demand(&read.statements);
+        let _turn = self.admission.forward(&demand, false, route.timeout).await?;
+        Ok(self.read_on(&leader, read, route).await)
+    }
+
+    /// Runs a read on a member that is ahead of this node; `None` if the read must run here.
     async fn read_on(
         &self,
         member: &Member,

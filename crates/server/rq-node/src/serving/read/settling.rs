@@ -7,7 +7,10 @@ use tokio::time::{Instant, timeout};
 use super::Reads;
 use crate::{
     Error,
-    replication::rpc::{forward::Route, message::RpcRequest},
+    replication::rpc::{
+        forward::{Leader, Route},
+        message::RpcRequest,
+    },
 };
 
 /// How long a read waits for writes that a transaction or a hold blocks. A client that had closed
@@ -23,6 +26,7 @@ impl Reads {
     /// This node has lost its leadership, so the next leader may still commit those writes.
     pub(crate) async fn settle_here(&self) -> Result<(), Error> {
         let consensus = &self.replication.consensus;
+        self.replication.router.record_strong_read();
         if let Some(mut settled) = self.admission.unsettled.watch() {
             let began = Instant::now();
             while timeout(CHECK_INTERVAL, &mut settled).await.is_err() {
@@ -38,10 +42,21 @@ impl Reads {
     pub(crate) async fn settle(&self, route: &Route) -> Result<(), Error> {
         let route = Route { forward: true, ..route.clone() };
         let router = &self.replication.router;
-        match router.change_on_leader(&route, RpcRequest::Settle(()), self.settle_here()).await {
-            // A leader of the previous release has no such queue.
-            Ok(_) | Err(Error::UnknownCall(_)) => Ok(()),
-            Err(error) => Err(error),
+        let mut attempt = router.attempt(&route);
+        loop {
+            let settled = match router.find_leader(&mut attempt).await? {
+                Leader::Local => self.settle_here().await,
+                Leader::Remote(leader) => {
+                    let call = router.call_leader(&leader, RpcRequest::Settle(()), &attempt);
+                    router.unless_replaced(Duration::ZERO, call).await.map(drop)
+                }
+            };
+            match settled {
+                // A leader of the previous release has no such queue.
+                Ok(()) | Err(Error::UnknownCall(_)) => return Ok(()),
+                Err(error) if router.wait_to_retry(&mut attempt, &error).await => {}
+                Err(error) => return Err(error),
+            }
         }
     }
 }

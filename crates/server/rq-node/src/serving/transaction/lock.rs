@@ -5,11 +5,12 @@
 //!
 //! The queue is fair. Transactions wait in the order of their arrival, and only the first of them competes with
 //! ordinary writes. So all ordinary writes that wait when the lock is released go before the next transaction.
-//! So does a turn of the concurrent transactions, which is as short as an ordinary write.
+//! So does a turn of the concurrent transactions, which is as short as an ordinary write. Under overload, most writes
+//! wait for admission instead. They get several times as long as the last transaction has held the lock.
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
@@ -23,11 +24,21 @@ use tokio::{
 use crate::{
     Error,
     base::{observe::metrics::Metrics, options::TransactionLimits},
-    serving::write::gate::{SharedLock, WriteGate},
+    serving::{
+        admission::Admission,
+        write::gate::{SharedLock, WriteGate},
+    },
 };
 
 /// How many aborted transactions are remembered. One that is forgotten is revalidated, which is just as safe.
 const ABORTED_MAX: usize = 1024;
+
+/// After a transaction, writes that wait for admission have this many times as long as it has held
+/// the lock, up to [`TIME_FOR_WRITES_MAX`].
+const TIME_FOR_WRITES_FACTOR: u32 = 4;
+const TIME_FOR_WRITES_MAX: Duration = Duration::from_secs(2);
+/// How often a transaction checks whether those writes are done.
+const WRITES_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The write lock; see the module documentation.
 #[derive(Debug)]
@@ -38,6 +49,7 @@ pub(crate) struct WriteLock {
     state: Mutex<State>,
     /// Notified when a writer begins to wait.
     new_waiter: tokio::sync::Notify,
+    admission: OnceLock<Arc<Admission>>,
     limits: TransactionLimits,
     metrics: Arc<Metrics>,
 }
@@ -93,6 +105,8 @@ struct State {
     waiting: BTreeMap<u64, (Option<Claimant>, Instant)>,
     last_ticket: u64,
     aborted: VecDeque<(u64, AbortReason)>,
+    /// Until when writes that wait for admission go before the next transaction.
+    time_for_writes_ends: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -124,7 +138,21 @@ struct Ticket<'a>(&'a WriteLock, u64);
 impl WriteLock {
     pub(crate) fn new(limits: TransactionLimits, metrics: Arc<Metrics>) -> Self {
         let (turn, gate, state, new_waiter) = Default::default();
-        Self { turn, gate, state, new_waiter, limits, metrics }
+        Self { turn, gate, state, new_waiter, admission: OnceLock::new(), limits, metrics }
+    }
+
+    /// Makes transactions leave time to the writes that wait for this admission.
+    pub(crate) fn share_time_with(&self, admission: &Arc<Admission>) {
+        self.admission.get_or_init(|| Arc::clone(admission));
+    }
+
+    async fn leave_time_to_writes(&self) {
+        let ends = lock(&self.state).time_for_writes_ends;
+        while ends.is_some_and(|ends| Instant::now() < ends)
+            && self.admission.get().is_some_and(|admission| admission.has_waiting_writes())
+        {
+            tokio::time::sleep(WRITES_CHECK_INTERVAL).await;
+        }
     }
 
     /// Checks that one more write or claimant may wait.
@@ -164,7 +192,9 @@ impl WriteLock {
             let turn = if claimant == Claimant::TURN {
                 None
             } else {
-                Some(Arc::clone(&self.turn).lock_owned().await)
+                let turn = Arc::clone(&self.turn).lock_owned().await;
+                self.leave_time_to_writes().await;
+                Some(turn)
             };
             condition.await?;
             Ok::<_, Error>((Arc::clone(&self.gate).write_owned().await, turn))
@@ -200,7 +230,12 @@ impl WriteLock {
 
     /// Releases the lock, if this transaction holds it.
     pub(crate) fn release(&self, id: u64) {
-        lock(&self.state).holder.take_if(|holder| holder.claimant.id == id);
+        let mut state = lock(&self.state);
+        let Some(holder) = state.holder.take_if(|holder| holder.claimant.id == id) else { return };
+        if holder.claimant != Claimant::TURN {
+            let time = (holder.since.elapsed() * TIME_FOR_WRITES_FACTOR).min(TIME_FOR_WRITES_MAX);
+            state.time_for_writes_ends = Some(Instant::now() + time);
+        }
     }
 
     /// Waits until some writer waits for the lock.

@@ -157,7 +157,8 @@ fn patient_clients_are_served_in_their_order() {
 fn cheap_and_costly_requests_do_not_starve_each_other() {
     search(|cost, random| {
         let mut clients = vec![Client { class: Class::Cheap, ..patient(STEP) }; 10];
-        clients.extend([patient(cost); 50]);
+        clients.extend([patient(cost); 25]);
+        clients.extend([Client { class: Class::Continued, ..patient(cost) }; 25]);
         let outcomes = run(&clients, random);
         assert!(outcomes[..10].iter().all(|cheap| cheap.longest_wait <= cost + STEP * 10));
         assert!(outcomes[10..].iter().all(|costly| costly.in_time > 1));
