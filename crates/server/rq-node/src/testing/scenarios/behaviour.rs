@@ -38,6 +38,13 @@ pub(super) async fn until(what: &str, holds: impl Fn() -> bool) {
     assert!(tokio::time::timeout(TEST_TIMEOUT, waiting).await.is_ok(), "{what}");
 }
 
+/// Tells admission that requests like this one are cheap. It lets only a few of an unknown shape pass.
+pub(super) fn declare_cheap(node: &Node, request: &Request) {
+    for shape in node.inner().serving.writes.shapes.of(&request.statements) {
+        shape.cost.recent.record(Duration::from_micros(1));
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn concurrent_writes_share_entries() {
     let directory = tempdir().unwrap();

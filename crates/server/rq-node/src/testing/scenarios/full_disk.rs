@@ -13,7 +13,7 @@ use crate::{
     EffectKnown, Environment, Error, Impairment, Level, Node, Options, Request,
     replication::stores::MetadataFile,
     testing::{
-        scenarios::behaviour::until,
+        scenarios::behaviour::{declare_cheap, until},
         simulator::{
             node::{
                 TEST_TIMEOUT, Written, done, number, options, values, wait_ready, with_parameters,
@@ -193,6 +193,7 @@ async fn a_large_batch_goes_beside_one_that_is_not_committed_yet() {
     let (_directory, world, node) = on_small_disk().await;
     let batches = || node.counters()["store"]["num_batches"];
     let before = batches();
+    declare_cheap(&node, &large(0));
     world.hold_log(true);
     let writes: Vec<JoinHandle<_>> = (0..600).map(|key| send(&node, key)).collect();
     // Nothing becomes durable, so nothing is committed. Enough writes are waiting that they are proposed anyway.

@@ -12,7 +12,7 @@ use crate::{
     base::command::step::{Part, ReplacementStep},
     serving::read::gather::ValueCollector,
     testing::{
-        scenarios::behaviour::until,
+        scenarios::behaviour::{declare_cheap, until},
         simulator::{
             node::{
                 TEST_TIMEOUT, Written, done, number, open, options, reading, simulated,
@@ -198,6 +198,7 @@ async fn committed_but_unapplied_writes_count_towards_the_backlog() {
     small.limits.enqueue_timeout = Duration::from_millis(200);
     let node = open(small).await;
     let index = done(&node, &["CREATE TABLE t (x, y)"]).await.index;
+    declare_cheap(&node, &padded(0));
     let busy = Busy::keep(&node);
     let send = |key| {
         let node = node.clone();
