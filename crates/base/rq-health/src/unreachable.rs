@@ -73,7 +73,10 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
             "check that this machine can reach its address, and that the user has the status permission",
         ));
     };
-    if !member.node.is_voter && cluster.witness_of(member).is_some_and(Member::is_leader) {
+
+    // A node of another cluster may respond to the leader's probes, but the network is not at fault.
+    let is_reached_by_leader = cluster.witness_of(member).is_some_and(Member::is_leader);
+    if !member.node.is_voter && is_reached_by_leader && !member.is_in_other_cluster() {
         return Some(Problem::new(
             format!(
                 "the leader reaches node {id}, but the node that was queried does not: {error}"
