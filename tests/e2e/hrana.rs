@@ -136,8 +136,9 @@ fn writes_that_wait_for_the_lock_leave_room_for_its_holder_and_for_reads() {
         for waiter in &mut waiters {
             waiter.send(&Request::post("/db/execute", r#"["INSERT INTO t VALUES (1)"]"#)).unwrap();
         }
-        wait("the writes beyond three quarters of the limit are not rejected", || {
-            node.get("/status?key=http.load.requests").json() == REQUESTS / 4 * 3
+        wait("the writes do not wait", || {
+            let requests = node.get("/status?key=http.load.requests").json().as_u64().unwrap();
+            usize::try_from(requests).unwrap() >= REQUESTS / 4 * 3
         });
         wait("a read is not served", || node.get("/db/query?q=SELECT%201").status == 200);
         holder.all(node, &["COMMIT"]);

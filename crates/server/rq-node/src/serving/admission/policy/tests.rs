@@ -156,11 +156,24 @@ fn patient_clients_are_served_in_their_order() {
 #[test]
 fn cheap_and_costly_requests_do_not_starve_each_other() {
     search(|cost, random| {
-        let mut clients = vec![Client { class: Class::Cheap, ..patient(STEP) }; 10];
-        clients.extend([patient(cost); 25]);
-        clients.extend([Client { class: Class::Continued, ..patient(cost) }; 25]);
+        for class in [Class::Continued, Class::Ordinary] {
+            let mut clients = vec![Client { class: Class::Cheap, ..patient(STEP) }; 10];
+            clients.extend([Client { class, ..patient(cost) }; 50]);
+            let outcomes = run(&clients, random);
+            assert!(outcomes[..10].iter().all(|cheap| cheap.longest_wait <= cost + STEP * 10));
+            assert!(outcomes[10..].iter().all(|costly| costly.in_time > 1));
+        }
+    });
+}
+
+#[test]
+fn admitted_pipelines_go_first_but_do_not_starve_new_requests() {
+    search(|cost, random| {
+        let mut clients = vec![Client { class: Class::Continued, ..patient(cost) }; 10];
+        clients.extend([patient(cost); 10]);
         let outcomes = run(&clients, random);
-        assert!(outcomes[..10].iter().all(|cheap| cheap.longest_wait <= cost + STEP * 10));
-        assert!(outcomes[10..].iter().all(|costly| costly.in_time > 1));
+        for (continued, new) in outcomes[..10].iter().zip(&outcomes[10..]) {
+            assert!(continued.in_time > new.in_time && new.in_time > 1, "{continued:?}, {new:?}");
+        }
     });
 }
