@@ -1,5 +1,7 @@
 //! The members of a cluster, and the status that each reports.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use rq_api::{
     disk::{self, ApplyState, DiskStatus},
@@ -98,6 +100,15 @@ pub struct ArchiveState {
     pub proved_txid: Option<u64>,
     /// The time of a later restore point, if a lack of disk space allowed only its checksums to be verified.
     pub checksums_verified: Option<Timestamp>,
+}
+
+/// What the leader knows about a member whose own status is unavailable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LastContact {
+    /// The time since the member last responded to the leader.
+    pub age: Duration,
+    /// How many entries the leader has applied that the member is not known to have.
+    pub lag: u64,
 }
 
 /// How many voters there are, and how many are reachable.
@@ -248,6 +259,20 @@ impl Cluster {
         Some(leader.applied_index.saturating_sub(member.applied_index))
     }
 
+    /// The leader's last contact with a member whose own status is unavailable. `None` if there was
+    /// none since the election, or if the leader is rqlite or 0.11.0.
+    pub fn last_contact(&self, member: &Member) -> Option<LastContact> {
+        if member.state.is_ok() {
+            return None;
+        }
+        let leader = self.leader()?.state.as_ref().ok()?;
+        let follower = &leader.document["catch_up"]["followers"][&member.node.id];
+        Some(LastContact {
+            age: Duration::try_from_secs_f64(follower["last_contact"].as_f64()?).ok()?,
+            lag: leader.applied_index.saturating_sub(follower["matched_index"].as_u64()?),
+        })
+    }
+
     /// The voters without `-auto-backup`, if other voters have it.
     pub fn without_backups(&self) -> Vec<&str> {
         let voters = self.members.iter().filter(|member| member.node.is_voter);
@@ -332,6 +357,10 @@ impl Member {
             data["troubles"] =
                 state.impairments.iter().map(|impairment| impairment.message.as_str()).collect();
             data["warnings"] = state.warnings.iter().map(|warning| json!(warning.text)).collect();
+        }
+        if let Some(contact) = cluster.last_contact(self) {
+            data["last_contact"] = json!(contact.age.as_secs_f64());
+            data["behind"] = json!(contact.lag);
         }
         data
     }

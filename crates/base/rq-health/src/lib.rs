@@ -27,7 +27,7 @@ mod unreachable;
 mod verdict;
 pub mod warnings;
 
-pub use cluster::{ArchiveState, Cluster, Member, MemberStatus, Votes};
+pub use cluster::{ArchiveState, Cluster, LastContact, Member, MemberStatus, Votes};
 pub use free_pages::FreePages;
 pub use impairment::{Impairment, ImpairmentKind};
 pub use problem::{Check, Problem, Severity};

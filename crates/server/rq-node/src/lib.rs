@@ -91,8 +91,8 @@ pub use base::observe::histogram::{Histogram, Times};
 pub use base::observe::metrics::{Counter, TransactionCounters};
 pub use base::observe::shapes::StatementCounts;
 pub use base::observe::status::{
-    CounterMaps, DatabaseStatus, Impairment, Member, RaftStatus, Role, SettingsStatus, Status,
-    TransferStatus,
+    CounterMaps, DatabaseStatus, FollowerStatus, Impairment, Member, RaftStatus, Role,
+    SettingsStatus, Status, TransferStatus,
 };
 pub use base::options::{
     Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,

@@ -150,6 +150,7 @@ fn full_status(service: &Service) -> shown::Status {
             json!({
                 "temporary_bytes": status.temporary_bytes,
                 "lagging_voters": status.lagging_voters,
+                "followers": followers(status),
                 "snapshot_error": status.snapshot_error,
             }),
         );
@@ -176,6 +177,15 @@ fn full_status(service: &Service) -> shown::Status {
         cdc: slot.changes().map(|changes| changes.status),
         other,
     }
+}
+
+/// The leader's last contact with each other member, in seconds, and the end of that member's log.
+fn followers(status: &Status) -> Value {
+    let followers = status.followers.iter().map(|(id, follower)| {
+        let seconds = follower.last_contact.as_secs_f64();
+        (id, json!({ "last_contact": seconds, "matched_index": follower.matched_index }))
+    });
+    followers.collect()
 }
 
 /// The entries of a JSON object, for the `other` field of a status section.

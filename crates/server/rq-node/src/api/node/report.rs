@@ -1,14 +1,14 @@
 //! Gathers a node's status from Raft's metrics, the log, and the database.
 
-use std::{os::unix::fs::MetadataExt as _, time::Duration};
+use std::{collections::BTreeMap, os::unix::fs::MetadataExt as _, time::Duration};
 
 use rq_sql::{Statement, Value};
 use rq_sqlite::{ExtensionFunctions, Query, QueryEnd};
 use rq_sync::lock;
 
 use crate::{
-    CounterMaps, DatabaseStatus, Impairment, Member, RaftStatus, RunningDryRun, RunningWrite,
-    SettingsStatus, Status, TransferStatus,
+    CounterMaps, DatabaseStatus, FollowerStatus, Impairment, Member, RaftStatus, RunningDryRun,
+    RunningWrite, SettingsStatus, Status, TransferStatus,
     api::node::{Inner, Node},
     base::{
         error_codes::ErrorCodes,
@@ -100,6 +100,7 @@ impl Node {
             disk_users: inner.state.disk_users(&inner.base.options.directory),
             temporary_bytes: inner.state.space.temporary_bytes(),
             lagging_voters: inner.control.probes.lagging_voters(),
+            followers: inner.follower_status(),
             snapshot_error: inner.replication.receiver.recent_failure(),
             replaced_database: inner.control.checks.replaced_database(),
             settings: inner.settings_status(),
@@ -199,6 +200,19 @@ impl Inner {
             installing: receiving.installing,
         });
         sent.chain(received).collect()
+    }
+
+    fn follower_status(&self) -> BTreeMap<String, FollowerStatus> {
+        let members = self.replication.consensus.members().into_iter();
+        let others = members.filter(|member| member.raft_id != self.base.identity.raft_id);
+        let followers = others.filter_map(|member| {
+            let status = FollowerStatus {
+                last_contact: member.since_response?,
+                matched_index: member.matched?,
+            };
+            Some((member.peer.name, status))
+        });
+        followers.collect()
     }
 
     fn raft_status(&self, view: &View) -> RaftStatus {

@@ -215,6 +215,8 @@ pub struct Status {
     pub temporary_bytes: u64,
     /// On the leader: the voters that do not catch up, by node ID, each with a log index that is overdue there.
     pub lagging_voters: BTreeMap<String, u64>,
+    /// On the leader: the other members that have responded to it since its election, by node ID.
+    pub followers: BTreeMap<String, FollowerStatus>,
     /// Why this node has lately failed to receive a snapshot.
     pub snapshot_error: Option<String>,
     /// The database that the last repair replaced, until the operator removes the file.
@@ -281,6 +283,15 @@ pub struct RaftStatus {
     pub last_contact: Option<Duration>,
     /// This data directory's Raft ID.
     pub raft_id: u64,
+}
+
+/// What the leader knows about another member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FollowerStatus {
+    /// The time since the member's last response.
+    pub last_contact: Duration,
+    /// The last entry that the member's log is known to have.
+    pub matched_index: u64,
 }
 
 /// The database part of the status.

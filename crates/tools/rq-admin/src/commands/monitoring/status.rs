@@ -169,6 +169,7 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
         &header,
         rows,
     ));
+    text.push_str(&last_contact_lines(cluster));
     let applications = applications::list(cluster);
     text.extend(
         (!applications.is_empty()).then(|| format!("\n{}", application_table(&applications))),
@@ -260,6 +261,28 @@ fn member_data(cluster: &Cluster, member: &Member) -> Value {
     data
 }
 
+/// What the leader knows about the members that report no status.
+fn last_contact_lines(cluster: &Cluster) -> String {
+    let leader = cluster.leader().and_then(|leader| leader.state.as_ref().ok());
+    if !leader.is_some_and(|leader| leader.document["catch_up"]["followers"].is_object()) {
+        return String::new();
+    }
+
+    let line = |member: &Member| {
+        let id = &member.node.id;
+        let Some(contact) = cluster.last_contact(member) else {
+            return format!("\nThe leader has had no contact with node {id} since its election\n");
+        };
+        let age = seconds_ago(contact.age.as_secs());
+        let entries = if contact.lag == 1 { "entry" } else { "entries" };
+        format!(
+            "\nThe leader's last contact with node {id} was {age}; that node is {} {entries} behind\n",
+            contact.lag
+        )
+    };
+    cluster.members.iter().filter(|member| member.state.is_err()).map(line).collect()
+}
+
 fn free_pages_line(cluster: &Cluster) -> Option<String> {
     let free = FreePages::of(cluster).filter(|free| free.bytes >= SHOWN_FREE_PAGE_BYTES)?;
     if free.is_worth_shrinking() {
@@ -339,7 +362,10 @@ fn last_backup(cluster: &Cluster) -> Option<Timestamp> {
 
 /// Formats the time since `at` in the largest unit that fits.
 pub(crate) fn age(at: Timestamp) -> String {
-    let seconds = Timestamp::now().duration_since(at).as_secs().max(0);
+    seconds_ago(Timestamp::now().duration_since(at).as_secs().try_into().unwrap_or(0))
+}
+
+fn seconds_ago(seconds: u64) -> String {
     let units = [(86_400, "d"), (3600, "h"), (60, "m")];
     let unit = units.into_iter().find(|(length, _)| seconds >= *length);
     let (length, name) = unit.unwrap_or((1, "s"));
@@ -358,7 +384,10 @@ fn row(cluster: &Cluster, member: &Member) -> Vec<String> {
             state.free_bytes.map_or_else(|| "?".to_owned(), friendly_bytes),
             whole_seconds(&state.uptime),
         ]),
-        Err(_) => row.extend(["?"; 6].map(str::to_owned)),
+        Err(_) => {
+            let lag = cluster.last_contact(member).map(|contact| contact.lag.to_string());
+            row.extend(["?", "?", lag.as_deref().unwrap_or("?"), "?", "?", "?"].map(str::to_owned));
+        }
     }
     if latency::is_reported(cluster) {
         row.extend(latency::cells(latency::of(cluster, member)));
