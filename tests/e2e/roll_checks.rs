@@ -1,4 +1,5 @@
-//! `node roll` continues only while the cluster is no worse than before.
+//! `node roll` continues only while the cluster is no worse than before. It and `status` cope
+//! with unreachable members.
 
 use std::{process::Command, time::Duration};
 
@@ -8,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::{
     members::{three, wait},
-    operator::rqctl,
+    operator::{data, rqctl},
 };
 
 fn voters(flags: &[&str]) -> Vec<Node> {
@@ -189,4 +190,66 @@ fn a_lost_connection_without_a_restart_is_a_failure() {
     assert_eq!(code, Some(1), "{output}");
     assert!(output.contains("the command for node 2 failed"), "{output}");
     assert!(continuation(&output).contains("--settle=15s"), "{output}");
+}
+
+/// Starts a read replica, and waits until it has caught up.
+fn add_replica(nodes: &mut Vec<Node>, id: &str) {
+    let flags = ["-node-id", id, "-raft-non-voter", "-join", nodes[0].raft_addr()];
+    let replica = Node::builder().flags(flags).errors_expected().start();
+    nodes.push(replica);
+    assert_eq!(rqctl(nodes, &["node", "wait", id, "--for", "caught-up"]).0, 0);
+}
+
+#[test]
+fn unreachable_read_replicas_are_skipped_and_named() {
+    let mut nodes = voters(&[]);
+    add_replica(&mut nodes, "4");
+    add_replica(&mut nodes, "5");
+    nodes[3].kill();
+    let (code, plan, warnings) =
+        rqctl(&nodes[..3], &["node", "roll", "--dry-run", "--", "echo", "{id}"]);
+    assert!(code == 0 && plan.contains("4 nodes") && !plan.contains("echo 4"), "{plan}{warnings}");
+    assert!(warnings.contains("skipping the read replica 4: node 4 is unreachable"), "{warnings}");
+
+    // The other replica fails during the roll, before its turn.
+    let line = roll_line(&nodes[..3], "--settle 0").replace("--only 2", "--only 2,4,5");
+    let mut roll = Roll::start(&line, LONG_TIMEOUT);
+    assert!(roll.wait_for_line(|line| line == "2"), "{:?}", roll.0.stderr());
+    nodes[4].kill();
+    roll.restart(&mut nodes, &[]);
+    let (code, output) = roll.finish();
+    assert_eq!(code, Some(0), "{output}");
+    assert!(
+        output.ends_with("1 node restarted; 2 unreachable read replicas skipped: 4, 5"),
+        "{output}"
+    );
+}
+
+#[test]
+fn status_shows_the_last_contact_and_the_lag_of_unreachable_members() {
+    let mut nodes = voters(&[]);
+    add_replica(&mut nodes, "4");
+    for index in [2, 3] {
+        nodes[index].kill();
+    }
+    for table in ["a", "b", "c"] {
+        let body = json!([format!("CREATE TABLE {table} (x)")]).to_string();
+        assert_eq!(rqctl(&nodes[..2], &["api", "POST", "/db/execute", "-d", &body]).0, 0);
+    }
+
+    let status = data(&nodes[..2], &["status"]);
+    let applied = status["nodes"][0]["applied_index"].as_u64().unwrap();
+    for member in &status["nodes"].as_array().unwrap()[2..] {
+        assert!(member["last_contact"].as_f64() > Some(0.0), "{member}");
+        assert!((3..applied).contains(&member["behind"].as_u64().unwrap()), "{member}");
+    }
+    let text = rqctl(&nodes[..2], &["status"]).1;
+    assert_eq!(text.matches("The leader's last contact with node").count(), 2, "{text}");
+
+    // A later leader knows nothing about the members that were already down.
+    nodes[2].restart();
+    assert_eq!(rqctl(&nodes[..3], &["node", "wait", "3", "--for", "caught-up"]).0, 0);
+    assert_eq!(rqctl(&nodes[..3], &["leader", "transfer", "2", "--yes"]).0, 0);
+    let text = rqctl(&nodes[..3], &["status"]).1;
+    assert!(text.contains("no contact with node 4 since its election"), "{text}");
 }

@@ -54,6 +54,8 @@ struct Rollout<'a> {
     pending: Vec<RollStep>,
     /// The report on each node that has restarted.
     restarted: Vec<Value>,
+    /// The read replicas that were unreachable, and so are not restarted.
+    skipped: Vec<String>,
 }
 
 /// `node roll`.
@@ -66,8 +68,9 @@ pub(super) async fn run(
     let baseline = args.baseline.as_deref().map(Baseline::parse).transpose()?;
     let rated = RatedCluster::survey(client).await?;
     rated.require_leader()?;
-    let pending = plan(&rated.cluster, args)?;
+    let mut pending = plan(&rated.cluster, args)?;
     require_permissions(client).await?;
+    let skipped = skip_replicas(&mut pending, &rated.cluster, args.only.first());
     if pending.windows(2).any(|pair| pair[0].command == pair[1].command) {
         terminal::warn("several nodes get the same command; use {id} or {host} to tell them apart");
     }
@@ -83,8 +86,16 @@ pub(super) async fn run(
         Some(baseline) => baseline,
         None => Box::pin(Baseline::collect(client, &rated.cluster)).await,
     };
-    let mut rollout =
-        Rollout { context, client, args, within, baseline, pending, restarted: Vec::new() };
+    let mut rollout = Rollout {
+        context,
+        client,
+        args,
+        within,
+        baseline,
+        pending,
+        restarted: Vec::new(),
+        skipped,
+    };
     interruption::set_remainder("the current node may still restart");
     let result = unless_stopped(Box::pin(rollout.restart_all())).await;
     let names = rollout
@@ -93,7 +104,11 @@ pub(super) async fn run(
         .filter_map(|node| node["id"].as_str())
         .map(str::to_owned)
         .collect();
-    let mut data = json!({ "restarted": rollout.restarted, "remaining": ids(&rollout.pending) });
+    let mut data = json!({
+        "restarted": rollout.restarted,
+        "remaining": ids(&rollout.pending),
+        "skipped": rollout.skipped,
+    });
     let result = result.map_err(|failure| {
         let command = rollout.continuation();
         data["continue"] = json!(command);
@@ -107,7 +122,33 @@ pub(super) async fn run(
     if context.global.output != Format::Table {
         return result.and(context.print_change(&Report { data, names, text: String::new() }));
     }
-    result.map(|()| context.say(&format!("{nodes} restarted")))
+    result.map(|()| context.say(&rollout.summary()))
+}
+
+/// Why a member is skipped, if it is a read replica whose restart could not be verified.
+fn reason_to_skip(member: &Member) -> Option<&String> {
+    if member.node.is_voter { None } else { member.state.as_ref().err() }
+}
+
+/// Removes the steps of unreachable read replicas, except for the node with which a roll is
+/// `continued`, and returns their node IDs.
+fn skip_replicas(
+    steps: &mut Vec<RollStep>,
+    cluster: &Cluster,
+    continued: Option<&String>,
+) -> Vec<String> {
+    let mut skipped = Vec::new();
+    for member in &cluster.members {
+        let id = &member.node.id;
+        if let Some(reason) = reason_to_skip(member)
+            && continued != Some(id)
+            && let Some(position) = steps.iter().position(|step| step.id == *id)
+        {
+            terminal::warn(&format!("skipping the read replica {id}: {reason}"));
+            skipped.push(steps.remove(position).id);
+        }
+    }
+    skipped
 }
 
 /// Checks, before the first restart, that the user may wait for a node and transfer leadership.
@@ -150,6 +191,7 @@ fn plan(cluster: &Cluster, args: &Roll) -> Result<Vec<RollStep>, Failure> {
             ));
         }
         if let Err(reason) = &member.state
+            && member.node.is_voter
             && !is_continued(member)
             && cluster.drained_until(&id).is_none()
         {
@@ -182,8 +224,8 @@ fn worsened(id: &str, findings: &[Finding]) -> Failure {
 
 impl Rollout<'_> {
     async fn restart_all(&mut self) -> Result<(), Failure> {
-        let total = self.pending.len();
         while let Some(step) = self.pending.first() {
+            let total = self.restarted.len() + self.pending.len();
             let prefix = format!("[{}/{total}] node {}", self.restarted.len() + 1, step.id);
             let cluster = self.restart(step, &prefix).await?;
             let version =
@@ -191,6 +233,7 @@ impl Rollout<'_> {
             self.context.say(&format!("{prefix}: restarted and caught up ({version})"));
             self.restarted.push(json!({ "id": step.id, "version": version }));
             self.pending.remove(0);
+            self.skipped.extend(skip_replicas(&mut self.pending, &cluster, None));
             // Leadership may have moved.
             self.pending.sort_by_key(|step| cluster.member(&step.id).is_ok_and(Member::is_leader));
         }
@@ -331,7 +374,15 @@ impl Rollout<'_> {
             // By the end of the roll, none of the configured hosts may respond.
             self.client.note_members(member.api_url().parse().ok());
         }
-        let mut findings = roll_findings::collect(self.client, &cluster).await;
+
+        // A read replica that the roll does not touch may come and go.
+        let mut judged = cluster.clone();
+        judged.members.retain(|other| {
+            let is_pending = self.pending.iter().any(|step| step.id == other.node.id);
+            let will_be_skipped = is_pending && reason_to_skip(other).is_some();
+            !will_be_skipped && !self.skipped.contains(&other.node.id)
+        });
+        let mut findings = roll_findings::collect(self.client, &judged).await;
         findings.retain(|finding| self.baseline.is_worsened_by(finding));
         let unverified = roll_findings::unverified_stores(member).into_iter();
         findings.extend(unverified.filter(|finding| !self.baseline.explains(finding)));
@@ -385,6 +436,16 @@ impl Rollout<'_> {
             Exit::TimedOut,
             format!("timed out after {within} waiting for node {id}: {reason}"),
         )
+    }
+
+    /// The last line of a roll that has completed.
+    fn summary(&self) -> String {
+        let restarted = format!("{} restarted", counted(self.restarted.len(), "node"));
+        if self.skipped.is_empty() {
+            return restarted;
+        }
+        let count = counted(self.skipped.len(), "unreachable read replica");
+        format!("{restarted}; {count} skipped: {}", self.skipped.join(", "))
     }
 
     /// The command line that restarts the remaining nodes.
