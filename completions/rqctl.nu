@@ -1457,6 +1457,7 @@ module completions {
     --instance                # Run the nodes as the service rqd@NAME, beside those of another cluster on the same hosts. Hosts without a port get the next one that no profile uses there: 4011, 4021 and so on. Each instance needs `MemoryMax=`, and a volume or a project quota of its own; see rqctl manual databases
     --apps                    # Set up a cluster for rqctl app: root on each host gets a profile with which to run and restore applications
     --add                     # Add the hosts to the directory of an earlier init, with the settings of its first host
+    --replica                 # With --add: make the hosts read replicas, which get neither the backup key nor the right to join as a voter
     --kubernetes              # Write Kubernetes manifests for three nodes, instead of directories for hosts
     --image: string           # With --kubernetes: rq's image in your registry
     --namespace: string       # With --kubernetes: an existing namespace that has no other rq cluster [default: a new one, rq-NAME]
@@ -5726,6 +5727,60 @@ module completions {
     name: string@"nu-complete rqctl profile"              # User name; * stands for everyone and has no password
   ]
 
+  def "nu-complete rqctl user set grant" [] {
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" ]
+  }
+
+  def "nu-complete rqctl user set tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl user set output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl user set progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl user set log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Make a user match a password and permissions, adding it if it is missing
+  export extern "rqctl user set" [
+    --grant: string@"nu-complete rqctl user set grant" # All permissions of the user, separated by commas [default: unchanged]
+    --generate                # Generate a random password and print it, instead of prompting
+    --password-from: path     # Read the password from the first line of a file, or from standard input with -
+    --file: path              # The users file that rqd -auth names
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl user set tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl user set output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl user set progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl user set log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # User name; * stands for everyone and has no password
+  ]
+
   def "nu-complete rqctl user remove tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -5744,6 +5799,7 @@ module completions {
 
   # Remove a user
   export extern "rqctl user remove" [
+    --if-exists               # Succeed without a change if the file has no such user
     --file: path              # The users file that rqd -auth names
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -5936,6 +5992,10 @@ module completions {
 
   # Add a user, creating the file if it does not exist
   export extern "rqctl user help add" [
+  ]
+
+  # Make a user match a password and permissions, adding it if it is missing
+  export extern "rqctl user help set" [
   ]
 
   # Remove a user
@@ -7149,6 +7209,10 @@ module completions {
 
   # Add a user, creating the file if it does not exist
   export extern "rqctl help user add" [
+  ]
+
+  # Make a user match a password and permissions, adding it if it is missing
+  export extern "rqctl help user set" [
   ]
 
   # Remove a user

@@ -223,6 +223,40 @@ fn a_node_joins_only_with_a_certificate(site: &mut Site) {
 }
 
 #[test]
+fn a_read_replica_serves_reads_but_cannot_join_as_a_voter() {
+    let mut site = Site::init();
+
+    // The cluster begins without the user of replicas, like one from 0.11.0.
+    site.home.run("rqctl user remove node-replica --file prod/users.json");
+    site.home.run("rm prod/node-replica.password");
+    for host in ["db1", "db2", "db3"] {
+        site.deploy(host);
+    }
+    site.home.retry("rqsh -c 'CREATE TABLE IF NOT EXISTS t AS SELECT 7'");
+    site.home.run(&format!("rqctl init --add --replica shop={}", site.address(4)));
+    site.distribute("prod/$host/users.json");
+    for number in 1..=3 {
+        site.home.retry(&format!(
+            "rqctl api GET /status --host https://{} --user node-replica \
+             --password-file prod/node-replica.password --ca prod/ca.pem",
+            site.address(number)
+        ));
+    }
+
+    let mut voter =
+        site.start("-config prod/shop/rqd.toml -raft-non-voter=false -join-attempts 1 refused");
+    let status = voter.wait(TIMEOUT);
+    let log = voter.stderr().join("\n");
+    assert!(status.code() == Some(1) && log.contains("join not authorized"), "{log}");
+
+    site.deploy("shop");
+    site.home.retry("rqctl node wait shop --for replica,caught-up");
+    let read = format!("rqsh --profile prod --host https://{} --no-header", site.address(4));
+    site.home.retry(&format!("{read} -c 'SELECT * FROM t' | grep -x 7"));
+    site.home.retry("rqctl doctor --fail-on note");
+}
+
+#[test]
 fn check_reports_every_broken_file_and_creates_nothing() {
     let site = Site::init();
     let (home, check) = (&site.home, "rqd -config prod/db1/rqd.toml -check");

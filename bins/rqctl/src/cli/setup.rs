@@ -61,7 +61,7 @@ pub enum DemoCommand {
 }
 
 /// The arguments of `rqctl init` that do not apply to Kubernetes.
-const HOST_ARGUMENTS: [&str; 5] = ["nodes", "data_dir", "instance", "apps", "add"];
+const HOST_ARGUMENTS: [&str; 6] = ["nodes", "data_dir", "instance", "apps", "add", "replica"];
 
 /// The arguments of `rqctl init`.
 #[derive(Args, Clone, Debug)]
@@ -102,6 +102,10 @@ pub struct Init {
     /// Add the hosts to the directory of an earlier init, with the settings of its first host
     #[arg(long, conflicts_with_all = ["archive", "data_dir", "encrypt"])]
     pub add: bool,
+    /// With --add: make the hosts read replicas, which get neither the backup key nor the right to
+    /// join as a voter
+    #[arg(long, requires = "add", conflicts_with_all = ["archive", "data_dir", "encrypt", "instance"])]
+    pub replica: bool,
     /// Write Kubernetes manifests for three nodes, instead of directories for hosts
     #[arg(long, requires = "image", conflicts_with_all = HOST_ARGUMENTS)]
     pub kubernetes: bool,
@@ -203,10 +207,28 @@ pub enum UserCommand {
         #[command(flatten)]
         password: NewPassword,
     },
+    /// Make a user match a password and permissions, adding it if it is missing
+    ///
+    /// If nothing differs, the file is not rewritten, and -o json prints "changed": false. An existing
+    /// user keeps its password unless one is read from a file; --generate and the prompt apply only to
+    /// a new user.
+    Set {
+        /// User name; * stands for everyone and has no password
+        name: String,
+        /// All permissions of the user, separated by commas [default: unchanged]
+        #[arg(long, value_name = "PERMISSION", value_delimiter = ',', value_parser = permissions())]
+        grant: Vec<String>,
+        /// Where the password comes from.
+        #[command(flatten)]
+        password: NewPassword,
+    },
     /// Remove a user
     Remove {
         /// User name
         name: String,
+        /// Succeed without a change if the file has no such user
+        #[arg(long)]
+        if_exists: bool,
     },
     /// Change a user's password
     Passwd {

@@ -1,9 +1,6 @@
 //! `user`: lists and edits the users in a file.
 
-use std::{
-    fs::File,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use rq_admin::Context;
 use rq_terminal::{
@@ -12,16 +9,15 @@ use rq_terminal::{
     previous_passwords,
     report::{Report, table},
     settings::read_password,
-    terminal,
 };
 use serde_json::json;
 
-use super::init::distribution;
+use super::init::{distribution, replica};
 use crate::{
     cli::{NewPassword, User, UserCommand, UserPermissions},
     setup::{
         files,
-        users_file::{EVERYONE, USERS, UserEntry, UsersFile},
+        users_file::{self, EVERYONE, UserEntry, UsersFile},
     },
 };
 
@@ -40,7 +36,9 @@ struct Edit<'a> {
 /// The files that an edit has written.
 struct Written {
     /// Whether the users file was created.
-    is_new: bool,
+    is_new_file: bool,
+    /// Whether the user was created.
+    is_new_user: bool,
     /// The users file, followed by its copies.
     users: Vec<PathBuf>,
     /// The files that hold the user's password.
@@ -49,47 +47,59 @@ struct Written {
 
 /// `user`.
 pub(super) fn run(context: &Context, User { command, file }: &User) -> Result<(), Failure> {
-    let is_new = !file.exists();
-    if is_new && !matches!(command, UserCommand::Add { .. }) {
+    if !file.exists() && !matches!(command, UserCommand::Add { .. } | UserCommand::Set { .. }) {
         let message = format!("{} does not exist: name the users file with --file", file.display());
         return Err(Failure::new(Exit::NotFound, message));
     }
-    let repairs_passwords = matches!(
-        command,
-        UserCommand::List | UserCommand::Passwd { .. } | UserCommand::Remove { .. }
-    );
-    let read = || {
-        if file.exists() {
-            UsersFile::read(file, repairs_passwords)
-        } else {
-            Ok(UsersFile::default())
+
+    // `set` needs the password already to find out whether anything differs.
+    let given = match command {
+        UserCommand::Set { name, password, .. } if name != EVERYONE => {
+            password_from_file(context, password)?
         }
+        _ => None,
     };
-    let (old, mut users) = (read()?, read()?);
-    let Some(edit) = apply(&mut users, command, file)? else { return context.print(&list(users)) };
+    let old = read(command, file)?;
+    let mut users = old.clone();
+    let Some(edit) = apply(&mut users, command, file, given.as_deref())? else {
+        return context.print(&list(users));
+    };
     if users == old && edit.password.is_none() {
-        let data = json!({ "user": edit.user, "changed": false });
-        return context.done("nothing to change", edit.user, data);
+        return report_unchanged(context, edit.user);
+    }
+    if edit.password.is_none() && replica::exists_in(files::parent(file)) {
+        replica::refuse_plain_password(&mut users, edit.user, file)?;
     }
     if !context.agree(&format!("This {} in {}", edit.plan, file.display()), None, &[])? {
         return Ok(());
     }
-    let password = edit.password.map(|it| new_password(context, edit.user, it)).transpose()?;
+    let obtain = |source| new_password(context, edit.user, source, given.as_deref());
+    let password = edit.password.map(obtain).transpose()?;
 
-    // The edit is repeated under the lock, which must not be held while a prompt waits.
-    let directory = files::parent(file);
-    let locked = File::open(directory).and_then(|lock| lock.lock().map(|()| lock));
-    let _lock = locked.map_err(|error| files::failed("lock", directory, &error))?;
-    let mut users = read()?;
-    apply(&mut users, command, file)?;
+    // The edit is repeated under the lock, which must not be held while a prompt waits. Another
+    // command may have made some or all of the change meanwhile.
+    let _lock = users_file::lock(file)?;
+    let mut old = read(command, file)?;
+    let mut users = old.clone();
+    let repeated = apply(&mut users, command, file, given.as_deref())?;
+    let Some(edit) = repeated.filter(|edit| users != old || edit.password.is_some()) else {
+        return report_unchanged(context, edit.user);
+    };
+    let password =
+        edit.password.map(|source| password.map_or_else(|| obtain(source), Ok)).transpose()?;
     if let Some(((_, hash), entry)) = password.as_ref().zip(users.find(edit.user)) {
         entry.set_password(hash);
     }
-    let mut written =
-        Written { is_new: !file.exists(), users: write(file, &users)?, passwords: Vec::new() };
+
+    let mut written = Written {
+        is_new_file: !file.exists(),
+        is_new_user: old.find(edit.user).is_none(),
+        users: users.write(file)?,
+        passwords: Vec::new(),
+    };
     if let Some((password, _)) = &password {
         keep_previous_password(file, old, edit.user)?;
-        written.passwords = update_password_files(&written.users, edit.user, password)?;
+        written.passwords = users_file::update_password_files(&written.users, edit.user, password)?;
     }
     let is_generated = edit.password.is_some_and(|source| source.generate);
     let generated =
@@ -103,25 +113,38 @@ pub(super) fn run(context: &Context, User { command, file }: &User) -> Result<()
     })
 }
 
+/// Reads the users file for a command. A missing file has no users.
+fn read(command: &UserCommand, file: &Path) -> Result<UsersFile, Failure> {
+    let repairs_passwords = matches!(
+        command,
+        UserCommand::List | UserCommand::Passwd { .. } | UserCommand::Remove { .. }
+    );
+    if file.exists() { UsersFile::read(file, repairs_passwords) } else { Ok(UsersFile::default()) }
+}
+
 /// Makes the change, except for a new password. Returns `None` for a command that changes nothing.
+/// `given` is the password that `set` has read from a file.
 fn apply<'a>(
     users: &mut UsersFile,
     command: &'a UserCommand,
     file: &Path,
+    given: Option<&str>,
 ) -> Result<Option<Edit<'a>>, Failure> {
     let (user, plan, done, password) = match command {
         UserCommand::List => return Ok(None),
         UserCommand::Add { name, grant, password } => {
-            add(users, name, grant)?;
-            let password = (name != EVERYONE).then_some(password);
-            let done = match grant.as_slice() {
-                [] => format!("user {name} was added, with no permissions yet: rqctl user grant"),
-                _ => format!("user {name} was added, with permissions {}", grant.join(", ")),
-            };
-            (name, format!("adds user {name}"), done, password)
+            return add(users, name, grant, password).map(Some);
         }
-        UserCommand::Remove { name } => {
-            existing(users, name, file)?;
+        UserCommand::Set { name, grant, password } => {
+            let Some(entry) = users.find(name) else {
+                return add(users, name, grant, password).map(Some);
+            };
+            return Ok(Some(set(entry, name, grant, password, given)));
+        }
+        UserCommand::Remove { name, if_exists } => {
+            if !if_exists {
+                existing(users, name, file)?;
+            }
             users.entries.retain(|entry| entry.name() != name);
             (name, format!("removes user {name}"), format!("user {name} was removed"), None)
         }
@@ -143,18 +166,64 @@ fn apply<'a>(
     Ok(Some(Edit { user, plan, done, password }))
 }
 
-fn add(users: &mut UsersFile, name: &str, permissions: &[String]) -> Result<(), Failure> {
+fn add<'a>(
+    users: &mut UsersFile,
+    name: &'a str,
+    permissions: &[String],
+    password: &'a NewPassword,
+) -> Result<Edit<'a>, Failure> {
     if name.is_empty() || name.contains(|c: char| c == ':' || c.is_control()) {
         let message = "a user name must not be empty, or contain a colon or a control character";
         return Err(Failure::new(Exit::Usage, message));
     }
     if users.find(name).is_some() {
-        let message = format!("user {name} already exists; use rqctl user passwd, grant or revoke");
+        let message =
+            format!("user {name} already exists; use rqctl user set, passwd, grant or revoke");
         return Err(Failure::new(Exit::Refused, message));
     }
     let permissions: Vec<_> = permissions.iter().map(String::as_str).collect();
     users.entries.push(UserEntry::new(name, None, &permissions));
-    Ok(())
+
+    let done = match permissions.as_slice() {
+        [] => format!("user {name} was added, with no permissions yet: rqctl user grant"),
+        _ => format!("user {name} was added, with permissions {}", permissions.join(", ")),
+    };
+    let password = (name != EVERYONE).then_some(password);
+    Ok(Edit { user: name, plan: format!("adds user {name}"), done, password })
+}
+
+/// Makes an existing user match the permissions and the password, as far as they are given.
+fn set<'a>(
+    entry: &mut UserEntry,
+    name: &'a str,
+    permissions: &[String],
+    source: &'a NewPassword,
+    given: Option<&str>,
+) -> Edit<'a> {
+    let mut changes = Vec::new();
+    let held = entry.permissions();
+    let includes = |all: &[String], some: &[String]| {
+        some.iter().all(|wanted| all.iter().any(|other| is_same_permission(wanted, other)))
+    };
+    let has_permissions = includes(&held, permissions) && includes(permissions, &held);
+    if !permissions.is_empty() && !has_permissions {
+        entry.set_permissions(permissions);
+        changes.push(format!("the permissions {}", permissions.join(", ")));
+    }
+
+    let password = given.is_some_and(|given| !entry.has_password(given)).then_some(source);
+    if password.is_some() {
+        changes.push("a new password".to_owned());
+    }
+
+    let changes = changes.join(" and ");
+    let plan = format!("gives user {name} {changes}");
+    Edit { user: name, plan, done: format!("user {name} now has {changes}"), password }
+}
+
+/// The permission to join as a read replica has two names.
+fn is_same_permission(a: &str, b: &str) -> bool {
+    a == b || [a, b].iter().all(|it| it.starts_with("join-read-"))
 }
 
 fn existing<'a>(
@@ -173,14 +242,11 @@ fn change_permissions(
     UserPermissions { name, permissions }: &UserPermissions,
     is_grant: bool,
 ) -> Result<String, Failure> {
-    // Two names mean the same permission.
-    let same =
-        |a: &String, b: &String| a == b || [a, b].iter().all(|it| it.starts_with("join-read-"));
     let mut held = entry.permissions();
     for permission in permissions {
         if !is_grant {
-            held.retain(|held| !same(held, permission));
-        } else if !held.iter().any(|held| same(held, permission)) {
+            held.retain(|held| !is_same_permission(held, permission));
+        } else if !held.iter().any(|held| is_same_permission(held, permission)) {
             held.push(permission.clone());
         }
     }
@@ -196,23 +262,35 @@ fn change_permissions(
     Ok(if held.is_empty() { "none".to_owned() } else { held.join(", ") })
 }
 
-/// Returns the password and its hash.
+/// Returns the password and its hash. `given` is the password, if it has already been read.
 fn new_password(
     context: &Context,
     user: &str,
     source: &NewPassword,
+    given: Option<&str>,
 ) -> Result<(String, String), Failure> {
     let failed = |reason: String| Failure::new(Exit::Failed, reason);
     if source.generate {
         return rq_security::generate_password().map_err(failed);
     }
-    let file = source.password_from.as_ref().or(context.global.settings.password_file.as_ref());
-    let password = file.map_or_else(|| prompt(user), |file| read_password(file))?;
+    let password = match given {
+        Some(password) => password.to_owned(),
+        None => password_from_file(context, source)?.map_or_else(|| prompt(user), Ok)?,
+    };
     if password.is_empty() {
         return Err(Failure::new(Exit::Usage, "the password is empty; nothing was changed"));
     }
     let hash = rq_security::hash_password(&password).map_err(failed)?;
     Ok((password, hash))
+}
+
+/// Reads the password, if the command names a file for it.
+fn password_from_file(context: &Context, source: &NewPassword) -> Result<Option<String>, Failure> {
+    if source.generate {
+        return Ok(None);
+    }
+    let file = source.password_from.as_ref().or(context.global.settings.password_file.as_ref());
+    file.map(|file| read_password(file)).transpose()
 }
 
 fn prompt(user: &str) -> Result<String, Failure> {
@@ -230,28 +308,6 @@ fn prompt(user: &str) -> Result<String, Failure> {
         return Err(Failure::new(Exit::Usage, "the passwords differ; nothing was changed"));
     }
     Ok(password)
-}
-
-/// Writes the file, and its unmodified copies in the host directories of `rqctl init`. Returns all their paths.
-fn write(file: &Path, users: &UsersFile) -> Result<Vec<PathBuf>, Failure> {
-    let mut paths = vec![file.to_owned()];
-    if !file.exists() {
-        return files::create(file, &users.text(), files::SECRET).map(|()| paths);
-    }
-    let old = files::read(file)?;
-    let hosts = files::host_directories(files::parent(file));
-    for copy in hosts.iter().map(|host| host.join(USERS)).filter(|_| file.ends_with(USERS)) {
-        match files::read(&copy) {
-            Ok(text) if text == old => paths.push(copy),
-            Ok(_) => terminal::warn(&format!("{} differs, and was not updated", copy.display())),
-            Err(failure) if copy.exists() => {
-                terminal::warn(&format!("{}; that copy was not updated", failure.message));
-            }
-            Err(_) => {}
-        }
-    }
-    paths.iter().try_for_each(|path| files::replace(path, &users.text()))?;
-    Ok(paths)
 }
 
 /// Keeps the password in `USER.password`, with which a profile connects until the nodes have the new one. The tools
@@ -277,19 +333,12 @@ fn keep_previous_password(
     }
 }
 
-/// Rewrites each existing `USER.password` next to a users file. Profiles and nodes from `rqctl init` read those files.
-fn update_password_files(
-    users_files: &[PathBuf],
-    user: &str,
-    password: &str,
-) -> Result<Vec<PathBuf>, Failure> {
-    let name = format!("{user}.password");
-    let paths = users_files.iter().map(|file| files::join(files::parent(file), &name));
-    let paths: Vec<_> = paths.filter(|path| !user.contains('/') && path.is_file()).collect();
-    for path in &paths {
-        files::replace(path, &format!("{password}\n"))?;
-    }
-    Ok(paths)
+fn report_unchanged(context: &Context, user: &str) -> Result<(), Failure> {
+    context.done(
+        "nothing to change",
+        user,
+        json!({ "user": user, "changed": false, "created": false }),
+    )
 }
 
 /// Reports the change. Standard output gets only a generated password, so that it can be redirected to a file.
@@ -304,7 +353,7 @@ fn report(
     };
     let (paths, passwords) = (shown(&written.users), shown(&written.passwords));
     let (done, file) = (&edit.done, &paths[0]);
-    let mut text = if written.is_new {
+    let mut text = if written.is_new_file {
         format!(
             "{done}\n{file} is a NEW file with only this user. To edit an existing one instead, name it with --file"
         )
@@ -321,7 +370,8 @@ fn report(
     let data = json!({
         "user": edit.user,
         "changed": true,
-        "created": written.is_new,
+        "created": written.is_new_user,
+        "file_created": written.is_new_file,
         "files": paths,
         "password_files": passwords,
         "password": generated,

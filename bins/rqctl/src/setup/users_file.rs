@@ -1,10 +1,16 @@
 //! Edits a users file, keeping whatever it does not change. As for a node, keys match regardless of case, and of two
 //! entries or keys with the same name the last one counts.
 
-use std::path::Path;
+use std::{
+    fs::File,
+    path::{Path, PathBuf},
+};
 
 use rq_security::{Error, Users};
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal,
+};
 use serde_json::{Map, Value, json};
 
 use super::files;
@@ -45,6 +51,34 @@ impl UsersFile {
         self.entries.iter_mut().rfind(|entry| entry.name() == name)
     }
 
+    /// Writes the file, and its unmodified copies in the host directories of `rqctl init`. Returns all their paths.
+    pub(crate) fn write(&self, file: &Path) -> Result<Vec<PathBuf>, Failure> {
+        let mut paths = vec![file.to_owned()];
+        if !file.exists() {
+            return files::create(file, &self.text(), files::SECRET).map(|()| paths);
+        }
+        let old = files::read(file)?;
+        let hosts = if file.ends_with(USERS) {
+            files::host_directories(files::parent(file))
+        } else {
+            Vec::new()
+        };
+        for copy in hosts.iter().map(|host| host.join(USERS)) {
+            match files::read(&copy) {
+                Ok(text) if text == old => paths.push(copy),
+                Ok(_) => {
+                    terminal::warn(&format!("{} differs, and was not updated", copy.display()))
+                }
+                Err(failure) if copy.exists() => {
+                    terminal::warn(&format!("{}; that copy was not updated", failure.message));
+                }
+                Err(_) => {}
+            }
+        }
+        paths.iter().try_for_each(|path| files::replace(path, &self.text()))?;
+        Ok(paths)
+    }
+
     /// The text of the file, with one user per line.
     pub(crate) fn text(&self) -> String {
         let lines = self.entries.iter().map(|entry| format!("\n  {}", json!(entry.0)));
@@ -78,6 +112,17 @@ impl UserEntry {
         }
     }
 
+    /// Whether this is the user's password.
+    pub(crate) fn has_password(&self, password: &str) -> bool {
+        let stored = self.get("password").as_str();
+        stored.is_some_and(|stored| rq_security::is_stored_password(stored, password))
+    }
+
+    /// Whether the user may join the cluster as a voter.
+    pub(crate) fn may_join_as_voter(&self) -> bool {
+        self.permissions().iter().any(|permission| permission == "join" || permission == "all")
+    }
+
     /// The names of the user's permissions.
     pub(crate) fn permissions(&self) -> Vec<String> {
         let names = self.get("perms").as_array().into_iter().flatten();
@@ -104,4 +149,26 @@ impl UserEntry {
         self.0.retain(|name, _| name == key || !name.eq_ignore_ascii_case(key));
         self.0.insert(key.to_owned(), value);
     }
+}
+
+/// Excludes other edits of a users file until the result is dropped.
+pub(crate) fn lock(file: &Path) -> Result<File, Failure> {
+    let directory = files::parent(file);
+    let locked = File::open(directory).and_then(|lock| lock.lock().map(|()| lock));
+    locked.map_err(|error| files::failed("lock", directory, &error))
+}
+
+/// Rewrites each existing `USER.password` next to a users file. Profiles and nodes from `rqctl init` read those files.
+pub(crate) fn update_password_files(
+    users_files: &[PathBuf],
+    user: &str,
+    password: &str,
+) -> Result<Vec<PathBuf>, Failure> {
+    let name = format!("{user}.password");
+    let paths = users_files.iter().map(|file| files::join(files::parent(file), &name));
+    let paths: Vec<_> = paths.filter(|path| !user.contains('/') && path.is_file()).collect();
+    for path in &paths {
+        files::replace(path, &format!("{password}\n"))?;
+    }
+    Ok(paths)
 }

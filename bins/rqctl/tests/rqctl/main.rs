@@ -29,6 +29,7 @@ mod plans;
 /// Named connection settings.
 mod profiles;
 mod releases;
+mod replicas;
 mod rqlite;
 
 /// Importing rows into tables.
@@ -36,6 +37,7 @@ mod rows;
 mod setup;
 mod terminal;
 mod total_loss;
+mod users;
 
 use std::{
     fs,
@@ -191,9 +193,12 @@ fn status_shows_the_leader_and_problems() {
     ] {
         assert!(ended.stdout.contains(text), "{text:?} is not in\n{}", ended.stdout);
     }
+    assert!(!ended.stdout.contains("contact with node"), "{ended:?}");
     let ended = run(&home, &["status", "-o", "json", "--host", &server.address]);
     let status: Value = serde_json::from_str(&ended.stdout).unwrap();
     assert_eq!((&status["leader"], &status["nodes"][1]["behind"]), (&json!("1"), &json!(0)));
+    // Like a leader of 0.11.0, the mock reports nothing about the unreachable member.
+    assert!(status["nodes"][2]["last_contact"].is_null() && status["nodes"][2]["behind"].is_null());
 
     let words = ["node", "list", "--fields", "id,behind,error", "--host", &server.address];
     let ended = run(&home, &words);

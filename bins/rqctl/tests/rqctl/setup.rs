@@ -50,7 +50,7 @@ fn certificate(home: &TempDir, name: &str) -> CertificateDetails {
 }
 
 /// The permissions that a node with this users file gives to a user.
-fn allowed(home: &TempDir, file: &str, user: &str, password: &str) -> Vec<&'static str> {
+pub(super) fn allowed(home: &TempDir, file: &str, user: &str, password: &str) -> Vec<&'static str> {
     let users = Users::open(home.path().join(file)).unwrap();
     let credentials = Credentials::new(user, password.trim_end());
     let asked = [Permission::Query, Permission::Execute, Permission::Backup, Permission::Load];

@@ -24,7 +24,7 @@ mod watch;
 
 pub use credentials::Credentials;
 pub use error::Error;
-pub use password::{generate_password, hash_password};
+pub use password::{generate_password, hash_password, is_stored_password};
 pub use permission::{Access, Permission, Permissions};
 pub use secret::{ClusterSecret, PROOF_BYTES, Proof, SecretKey, SecretKeys};
 pub use tls::{

@@ -59,6 +59,15 @@ pub fn generate_password() -> Result<(String, String), String> {
     Ok((password, hash))
 }
 
+/// Whether `password` is the one that a credentials file stores as `stored`, in plain text or as a
+/// hash. This is for editing the file: unlike a login, it neither hides nor limits its time.
+pub fn is_stored_password(stored: &str, password: &str) -> bool {
+    if !stored.starts_with(HASH_PREFIX) {
+        return stored == password;
+    }
+    Argon2::default().verify_password(password.as_bytes(), stored).is_ok()
+}
+
 fn hash_with(password: &str, parameters: Params) -> Result<String, String> {
     let hasher = Argon2::from(parameters);
     let hash = hasher.hash_password_with_salt(password.as_bytes(), &random_bytes()?);

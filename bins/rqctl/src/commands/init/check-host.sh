@@ -16,8 +16,8 @@ for nested in "$new"/*/check-host.sh; do
     fi
 done
 
-# Either secret identifies the cluster. Certificates do not, because they are renewed.
-for secret in cluster.secret node.password; do
+# Each secret identifies the cluster. Certificates do not, because they are renewed.
+for secret in cluster.secret node.password node-replica.password; do
     if cmp -s "$new/$secret" "$config/$secret"; then
         exit 0
     fi

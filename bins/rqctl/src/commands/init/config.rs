@@ -6,8 +6,8 @@ use rq_admin::commands::members::forming;
 use rq_terminal::failure::{Exit, Failure};
 use toml::{Table, Value};
 
-use super::service::Service;
-use crate::setup::{files, host::NewHost};
+use super::{replica, service::Service};
+use crate::setup::{files, host::NewHost, users_file::USERS};
 
 /// The settings that are the same on every host. The names are those of the files in a host directory.
 const SECURITY: &str = r#"# Authentication. Nodes join as the user "node".
@@ -33,7 +33,13 @@ pub(super) const KEY_FILES: [&str; 2] = ["backup.key", "backup.pub"];
 /// The keys that identify a host, in the order of [`identity`].
 const IDENTITY: [&str; 5] = ["node-id", "http-addr", "raft-addr", "http-adv-addr", "raft-adv-addr"];
 
+/// The settings that a read replica does not get, besides those of the archive. Only a leader or a
+/// founder of the cluster uses them, and they hold or name its keys.
+const VOTER_SETTINGS: [&str; 6] =
+    ["restore-from", "encrypt-to", "identity", "auto-backup", "auto-restore", "cdc-config"];
+
 /// The configuration of a host that an earlier `init` wrote, perhaps edited since.
+#[derive(Clone)]
 pub(crate) struct ExistingHost {
     /// The advertised HTTP and Raft addresses.
     pub(crate) advertised: [String; 2],
@@ -63,8 +69,24 @@ impl ExistingHost {
     }
 
     /// Whether the node is a read replica.
-    pub(super) fn is_replica(&self) -> bool {
+    pub(crate) fn is_replica(&self) -> bool {
         self.shared.get("raft-non-voter").and_then(Value::as_bool) == Some(true)
+    }
+
+    /// The same host with the settings of a read replica.
+    pub(super) fn to_replica(&self) -> Self {
+        let mut host = self.clone();
+        host.shared.retain(|key, _| !key.starts_with("archive") && !VOTER_SETTINGS.contains(&key));
+        for (key, value) in [
+            ("raft-non-voter", Value::from(true)),
+            // Only this users file has been checked for plain passwords.
+            ("auth", USERS.into()),
+            ("join-as", replica::USER.into()),
+            ("join-as-password-file", replica::PASSWORD.into()),
+        ] {
+            host.shared.insert(key.to_owned(), value);
+        }
+        host
     }
 
     /// The service that runs the node.

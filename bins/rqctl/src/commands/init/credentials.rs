@@ -4,6 +4,7 @@ use std::{fs::DirBuilder, os::unix::fs::DirBuilderExt as _, path::Path};
 
 use rq_terminal::failure::{Exit, Failure};
 
+use super::replica;
 use crate::setup::{
     authority::{Authority, CA_CERTIFICATE, CERTIFICATE_DAYS, generate_key},
     files,
@@ -12,7 +13,7 @@ use crate::setup::{
 };
 
 /// The users that get a password, and their permissions.
-const ACCOUNTS: [(&str, &[&str]); 7] = [
+const ACCOUNTS: [(&str, &[&str]); 8] = [
     ("admin", &["all"]),
     ("app", &["query", "execute"]),
     ("app-host", &["app", "status"]),
@@ -20,13 +21,14 @@ const ACCOUNTS: [(&str, &[&str]); 7] = [
     ("monitor", &["status"]),
     ("mount", &["mount", "status"]),
     ("node", &["join", "status"]),
+    (replica::USER, replica::PERMISSIONS),
 ];
 
 /// The file name of the cluster secret.
 pub(super) const SECRET: &str = "cluster.secret";
 
-/// The secret files of which every host gets a copy.
-const SHARED: [&str; 3] = [USERS, SECRET, "node.password"];
+/// The file with the password with which voters join.
+pub(super) const VOTER_PASSWORD: &str = "node.password";
 
 /// Writes the passwords, the users file and the cluster secret.
 pub(super) fn write_credentials(root: &Path, hosts_restore: bool) -> Result<(), Failure> {
@@ -46,15 +48,18 @@ pub(super) fn write_credentials(root: &Path, hosts_restore: bool) -> Result<(), 
     files::create(&root.join(SECRET), &secret, files::SECRET)
 }
 
-/// Writes everything that one node needs. `root` has the files that all nodes share.
+/// Writes everything that one node needs. `root` has the files that all nodes share, and the
+/// `password_file` with which this node joins.
 pub(super) fn write_host(
     directory: &Path,
     host: &NewHost,
     config: &str,
     authority: &Authority,
     root: &Path,
+    password_file: &str,
 ) -> Result<(), Failure> {
-    write_node_files(directory, &host.id, std::slice::from_ref(&host.name), config, authority, root)
+    let names = std::slice::from_ref(&host.name);
+    write_node_files(directory, &host.id, names, config, authority, root, password_file)
 }
 
 /// Writes a host directory whose certificate is valid for `names`.
@@ -65,6 +70,7 @@ pub(super) fn write_node_files(
     config: &str,
     authority: &Authority,
     root: &Path,
+    password_file: &str,
 ) -> Result<(), Failure> {
     let created = DirBuilder::new().mode(0o700).create(directory);
     created.map_err(|error| files::failed("create", directory, &error))?;
@@ -77,7 +83,7 @@ pub(super) fn write_node_files(
     )?;
     create("node.key", &key.serialize_pem(), files::SECRET)?;
     create(CA_CERTIFICATE, &authority.pem, files::PUBLIC)?;
-    for name in SHARED {
+    for name in [USERS, SECRET, password_file] {
         create(name, &files::read(&root.join(name))?, files::SECRET)?;
     }
     create(files::CONFIG, config, files::PUBLIC)

@@ -9,12 +9,16 @@ use std::{
 use rq_admin::command_line;
 use rq_blob::codec::Digest;
 
-use super::{config::ExistingHost, credentials::SECRET, kubernetes};
+use super::{
+    config::ExistingHost,
+    credentials::{SECRET, VOTER_PASSWORD},
+    kubernetes, replica,
+};
 use crate::setup::{files, host::NewHost};
 
-/// Either file identifies a cluster, so that the other one can be rotated. `check-host.sh` compares
-/// the same files.
-const IDENTIFYING_SECRETS: [&str; 2] = [SECRET, "node.password"];
+/// A host has two of these files. Either identifies its cluster, so that the other one can be
+/// rotated. `check-host.sh` compares the same files.
+const IDENTIFYING_SECRETS: [&str; 3] = [SECRET, VOTER_PASSWORD, replica::PASSWORD];
 
 /// How many digits of a secret's SHA-256 identify a cluster.
 const FINGERPRINT_DIGITS: usize = 8;

@@ -9,6 +9,7 @@ pub(super) mod distribution;
 mod installation;
 mod kubernetes;
 mod neighbors;
+pub(super) mod replica;
 pub(super) mod service;
 
 use std::{
@@ -27,12 +28,12 @@ use rq_terminal::{
     settings::Settings,
     terminal::{self, Danger},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use self::{
     config::{ExistingHost, KEY_FILES},
-    credentials::{write_credentials, write_host},
+    credentials::{VOTER_PASSWORD, write_credentials, write_host},
     neighbors::Neighbors,
     service::Service,
 };
@@ -42,8 +43,18 @@ use crate::{
         authority::{Authority, CA_CERTIFICATE, CA_DAYS},
         files,
         host::NewHost,
+        users_file::USERS,
     },
 };
+
+/// What `--add` has changed besides the new host directories.
+#[derive(Default)]
+struct Addition {
+    /// The Raft addresses of all voters, including the new ones.
+    voters: Vec<String>,
+    /// The files that have changed for the existing nodes.
+    updated_files: Vec<PathBuf>,
+}
 
 /// `init`.
 pub(super) fn run(context: &Context, mut args: Init) -> Result<(), Failure> {
@@ -95,7 +106,7 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
         );
     }
     let text = summary(args, directory, "a directory for each node", archive.as_deref());
-    print(context, args, &new_service(args), directory, text, &[])
+    print(context, args, &new_service(args), directory, text, &Addition::default())
 }
 
 /// The same arguments, with `port` for the hosts that have none.
@@ -263,6 +274,7 @@ fn write_cluster(
             &config::for_new(host, nodes, data, archive, *encrypt),
             &authority,
             root,
+            VOTER_PASSWORD,
         )?;
         for key in KEY_FILES.iter().filter(|_| *encrypt) {
             files::copy(&root.join(key), &path.join(key))?;
@@ -307,35 +319,72 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
     let authority = Authority::open(directory)?;
     let profiles = Profiles::own()?;
     Neighbors::load(Some(&directory.join(CA_CERTIFICATE)))?.warn_about_hosts(&args.nodes, false);
-    let (shown, count) = (directory.display(), counted(args.nodes.len(), "node"));
-    if !context.agree(&format!("This adds {count} to {shown}"), None, &[])? {
+    let mut plan = format!("This adds {} to {}", counted_hosts(args), directory.display());
+    if args.replica && replica::lacks_user(directory)? {
+        plan.push_str(&format!(", and the user {} to its {USERS}", replica::USER));
+    }
+    if !context.agree(&plan, None, &[])? {
         return Ok(());
     }
-    let members: Vec<_> = existing_voters().map(|host| host.advertised[1].clone()).collect();
+
+    let mut addition = Addition {
+        voters: existing_voters().map(|host| host.advertised[1].clone()).collect(),
+        updated_files: if args.replica { replica::add_user(directory)? } else { Vec::new() },
+    };
+    let model = if args.replica { first.to_replica() } else { first.clone() };
+    write_added_hosts(args, directory, &model, &addition.voters, &authority)?;
+
+    let mut args = args.clone();
+    let mut text = add_to_profiles(profiles, &mut args, directory)?;
+    if !args.replica {
+        addition.voters.extend(args.nodes.iter().map(|host| host.advertised()[1].clone()));
+    }
+    if !addition.updated_files.is_empty() {
+        text.push_str(&format!(
+            "Replicas join as the new user {}. First copy {} to every node; they need no restart{}\n",
+            replica::USER,
+            directory.join(USERS).display(),
+            distribution::commands(&addition.updated_files)
+        ));
+    }
+    print(context, &args, &first.service(), directory, text, &addition)
+}
+
+/// Writes the directories of hosts that have the settings of `model`, and join through `voters`.
+fn write_added_hosts(
+    args: &Init,
+    directory: &Path,
+    model: &ExistingHost,
+    voters: &[String],
+    authority: &Authority,
+) -> Result<(), Failure> {
+    let password_file = if args.replica { replica::PASSWORD } else { VOTER_PASSWORD };
     let staging = staging(directory)?;
     for host in &args.nodes {
         let (staged, path) = (staging.path().join(&host.id), directory.join(&host.id));
-        write_host(&staged, host, &first.for_added(host, &members), &authority, directory)?;
-        first.copy_named_files(&staged)?;
+        let config = model.for_added(host, voters);
+        write_host(&staged, host, &config, authority, directory, password_file)?;
+        model.copy_named_files(&staged)?;
         // The cluster's directory may be from a release that wrote no such file.
         hide_from_git(&staged)?;
-        if !runs_in_place(args, &first.service()) {
+        if !runs_in_place(args, &model.service()) {
             installation::write_files(&staged)?;
         }
-        let profile = first.directory.join(installation::PROFILE);
-        if profile.exists() {
+
+        // Root's profile may take backups, and change all applications.
+        let profile = model.directory.join(installation::PROFILE);
+        if profile.exists() && !args.replica {
             files::copy(&profile, &staged.join(installation::PROFILE))?;
         }
         files::inherit_owner(&staged, &path)
             .and_then(|()| fs::rename(&staged, &path))
             .map_err(|error| files::failed("create", &path, &error))?;
     }
+    Ok(())
+}
 
-    let mut args = args.clone();
-    let text = add_to_profiles(profiles, &mut args, directory)?;
-    let added = args.nodes.iter().map(|host| host.advertised()[1].clone());
-    let voters: Vec<_> = members.into_iter().chain(added).collect();
-    print(context, &args, &first.service(), directory, text, &voters)
+fn counted_hosts(args: &Init) -> String {
+    counted(args.nodes.len(), if args.replica { "read replica" } else { "node" })
 }
 
 /// Refuses to extend the default directory while `--profile` or `RQ_PROFILE` selects another cluster.
@@ -364,7 +413,7 @@ fn refuse_other_profile(context: &Context, args: &Init, directory: &Path) -> Res
     Err(Failure::new(Exit::Usage, message))
 }
 
-/// Adds the hosts to the cluster's profiles, sets `args.name` to the main one, and returns the
+/// Adds new voters to the cluster's profiles, sets `args.name` to the main one, and returns the
 /// report of `--add`.
 fn add_to_profiles(
     mut profiles: Profiles,
@@ -372,7 +421,7 @@ fn add_to_profiles(
     directory: &Path,
 ) -> Result<String, Failure> {
     let shown = directory.display();
-    let count = counted(args.nodes.len(), "node");
+    let count = counted_hosts(args);
     let mut text = format!("Added {count} to {shown}/.\n");
     let authority = fs::canonicalize(directory.join(CA_CERTIFICATE)).ok();
     let uses_authority =
@@ -386,13 +435,18 @@ fn add_to_profiles(
     extended.sort();
     let names: Vec<_> = extended.into_iter().map(|(.., name)| name).collect();
     if let Some((name, others)) = names.split_first() {
+        args.name.clone_from(name);
+
+        // The profiles would send their passwords to a replica, which also knows no archive.
+        if args.replica {
+            return Ok(text);
+        }
         let others = if others.is_empty() {
             String::new()
         } else {
             format!(" (also to {})", others.join(", "))
         };
         text = format!("Added {count} to {shown}/ and to the profile {name}{others}.\n");
-        args.name.clone_from(name);
         profiles.save()?;
     }
     Ok(text)
@@ -502,14 +556,14 @@ fn bucket_keys(url: &str) -> Option<&'static str> {
     }
 }
 
-/// Prints `text`, followed by the next steps. `voters` are the Raft addresses of all hosts after `--add`.
+/// Prints `text`, followed by the next steps.
 fn print(
     context: &Context,
     args: &Init,
     service: &Service<'_>,
     directory: &Path,
     mut text: String,
-    voters: &[String],
+    addition: &Addition,
 ) -> Result<(), Failure> {
     let Init { nodes, name, .. } = args;
     let quoted = |path: PathBuf| command_line(&[path.display().to_string()]);
@@ -544,14 +598,14 @@ fn print(
         }
     }
     text.push_str(&format!("2. Check the cluster:\n   rqctl doctor --profile {name}\n"));
-    if args.add {
+    if args.add && !args.replica {
         text.push_str(&format!(
             "3. So that the cluster can form again after losing all disks, {}\n   \
              Do that once the new nodes have joined, also in {}/, and omit hosts that were removed.\n",
-            forming::advice(voters),
+            forming::advice(&addition.voters),
             directory.display()
         ));
-    } else {
+    } else if !args.add {
         text.push_str(&format!(
             "3. Schedule a nightly backup to {} on this machine:\n   (crontab -l; cat {}) | crontab -\n",
             quoted(directory.join("backups/")),
@@ -568,9 +622,24 @@ fn print(
              sudo rqctl app enable NAME DIR --address IP{profile} -- COMMAND\n",
         ));
     }
-    let node = |host: &NewHost| json!({ "id": host.id, "url": url(host), "directory": directory.join(&host.id).display().to_string() });
-    let nodes_data: Vec<_> = nodes.iter().map(node).collect();
-    let data = json!({ "directory": directory.display().to_string(), "profile": name, "nodes": nodes_data });
     let names = nodes.iter().map(|host| host.id.clone()).collect();
-    context.print_change(&Report { data, names, text })
+    context.print_change(&Report { data: report_data(args, directory, addition), names, text })
+}
+
+fn report_data(args: &Init, directory: &Path, addition: &Addition) -> Value {
+    let shown = |path: &Path| path.display().to_string();
+    let node = |host: &NewHost| {
+        json!({
+            "id": host.id,
+            "url": url(host),
+            "directory": shown(&directory.join(&host.id)),
+            "voter": !args.replica,
+        })
+    };
+    json!({
+        "directory": shown(directory),
+        "profile": args.name,
+        "nodes": Vec::from_iter(args.nodes.iter().map(node)),
+        "updated_files": Vec::from_iter(addition.updated_files.iter().map(|path| shown(path))),
+    })
 }

@@ -34,7 +34,8 @@ impl ClusterNames {
         let authority = settings.ca.as_deref()?;
         let hosts = files::host_directories_of(authority);
         let hosts: Vec<_> = hosts.iter().filter_map(|host| ExistingHost::read(host).ok()).collect();
-        let first = hosts.first()?;
+        // A read replica does not know the archive.
+        let first = hosts.iter().min_by_key(|host| host.is_replica())?;
         let service = first.service();
         let data = service.data_directory();
         if hosts.iter().any(|host| Path::new(host.data_directory()) != Path::new(&data)) {

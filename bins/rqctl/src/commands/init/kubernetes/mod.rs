@@ -12,7 +12,7 @@ use serde_json::json;
 use super::{
     backups,
     config::{self, KEY_FILES},
-    credentials::{write_credentials, write_node_files},
+    credentials::{VOTER_PASSWORD, write_credentials, write_node_files},
 };
 use crate::{
     cli::Init,
@@ -103,7 +103,7 @@ impl<'a> Deployment<'a> {
             self.render(include_str!("rqd.toml")),
             config::common(archive.as_deref(), args.encrypt)
         );
-        write_node_files(&manifests, "rq", &names, &config, &authority, root)?;
+        write_node_files(&manifests, "rq", &names, &config, &authority, root, VOTER_PASSWORD)?;
         let mut shared = vec!["backup.password"];
         if args.encrypt {
             backups::write_keys(root)?;
