@@ -67,7 +67,7 @@ impl UsersFile {
             match files::read(&copy) {
                 Ok(text) if text == old => paths.push(copy),
                 Ok(_) => {
-                    terminal::warn(&format!("{} differs, and was not updated", copy.display()))
+                    terminal::warn(&format!("{} differs, and was not updated", copy.display()));
                 }
                 Err(failure) if copy.exists() => {
                     terminal::warn(&format!("{}; that copy was not updated", failure.message));
