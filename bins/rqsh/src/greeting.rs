@@ -51,7 +51,7 @@ async fn greeting(client: &Client) -> Result<(String, Option<Server>), Failure> 
     let status = match client.status().await {
         Ok(status) => status,
         // A user without this permission may still be allowed to run statements.
-        Err(Error::Unauthorized { host, user }) => {
+        Err(Error::Unauthorized { host, user, reason }) => {
             for path in [paths::QUERY, paths::EXECUTE] {
                 // Servers check the permission before the method, so this request has no effect.
                 let probe =
@@ -60,7 +60,9 @@ async fn greeting(client: &Client) -> Result<(String, Option<Server>), Failure> 
                     return Ok((format!("connected to {host}"), None));
                 }
             }
-            return Err(Failure::from(Error::Unauthorized { host, user }));
+            let reason = reason
+                .map(|_| "the user needs the permission query or execute, or a grant".to_owned());
+            return Err(Failure::from(Error::Unauthorized { host, user, reason }));
         }
         Err(error @ Error::Unreachable(_)) => {
             let advice =

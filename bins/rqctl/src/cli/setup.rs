@@ -200,7 +200,7 @@ pub enum UserCommand {
     Add {
         /// User name; * stands for everyone and has no password
         name: String,
-        /// Permissions, separated by commas
+        /// Permissions, or grants such as select:TABLE and update:TABLE.COLUMN, separated by commas
         #[arg(long, value_name = "PERMISSION", value_delimiter = ',', value_parser = permissions())]
         grant: Vec<String>,
         /// Where the password comes from.
@@ -215,7 +215,7 @@ pub enum UserCommand {
     Set {
         /// User name; * stands for everyone and has no password
         name: String,
-        /// All permissions of the user, separated by commas [default: unchanged]
+        /// All permissions and grants of the user, separated by commas [default: unchanged]
         #[arg(long, value_name = "PERMISSION", value_delimiter = ',', value_parser = permissions())]
         grant: Vec<String>,
         /// Where the password comes from.
@@ -260,12 +260,12 @@ pub struct NewPassword {
 pub struct UserPermissions {
     /// User name
     pub name: String,
-    /// Permissions, separated by commas or spaces; app:NAME is for one application
+    /// Permissions, separated by commas or spaces; app:NAME is for one application, and select:TABLE for one table
     #[arg(required = true, value_name = "PERMISSION", value_delimiter = ',', value_parser = permissions())]
     pub permissions: Vec<String>,
 }
 
-/// Accepts the fixed names of permissions, which the help lists, and `app:NAME`.
+/// Accepts the fixed names of permissions, which the help lists, `app:NAME`, and grants.
 #[derive(Clone)]
 struct PermissionParser(PossibleValuesParser);
 
@@ -278,9 +278,12 @@ impl TypedValueParser for PermissionParser {
         argument: Option<&clap::Arg>,
         value: &std::ffi::OsStr,
     ) -> Result<String, clap::Error> {
-        match value.to_str().filter(|name| rq_security::Access::parse(name).is_ok()) {
-            Some(name) => Ok(name.to_owned()),
-            None => self.0.parse_ref(command, argument, value),
+        let Some(name) = value.to_str().filter(|name| name.contains(':')) else {
+            return self.0.parse_ref(command, argument, value);
+        };
+        match rq_security::Grants::parse([name]) {
+            Ok(_) => Ok(name.to_owned()),
+            Err(reason) => Err(command.clone().error(clap::error::ErrorKind::InvalidValue, reason)),
         }
     }
 

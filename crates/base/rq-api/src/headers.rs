@@ -10,6 +10,8 @@ pub const ERROR: &str = "x-rq-error";
 pub const FAILED_AT: &str = "x-rq-failed-at";
 /// Details of a failure that its body does not include.
 pub const DETAIL: &str = "x-rq-detail";
+/// The value of [`DETAIL`] with status 405, if only grants give the caller access to the endpoint.
+pub const RESTRICTED: &str = "restricted by grants";
 /// A warning about a database that was loaded, percent-encoded. It may be repeated.
 pub const WARNING: &str = "x-rq-warning";
 /// The level at which a read was served.

@@ -85,7 +85,11 @@ impl Direct {
         message: String,
     ) -> Error {
         if status == 401 {
-            return Error::Unauthorized { host: self.host.to_string(), user: self.user.clone() };
+            return Error::Unauthorized {
+                host: self.host.to_string(),
+                user: self.user.clone(),
+                reason: None,
+            };
         }
         refusal(&self.host, effect, status, named.map(read_header), message)
     }

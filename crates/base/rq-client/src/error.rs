@@ -46,12 +46,14 @@ pub enum Error {
     #[error("{}", unreachable(.0))]
     Unreachable(Vec<Miss>),
     /// The credentials are missing, wrong, or do not permit this.
-    #[error("{}", unauthorized(host, user.as_deref()))]
+    #[error("{}", unauthorized(host, user.as_deref(), reason.as_deref()))]
     Unauthorized {
         /// The host that rejected the request.
         host: String,
         /// The user whose credentials were sent.
         user: Option<String>,
+        /// What the user lacks, if the server has said that the password is not the cause.
+        reason: Option<String>,
     },
     /// The server responded with an error.
     #[error("{host}: {message}")]
@@ -183,10 +185,12 @@ fn unreachable(misses: &[Miss]) -> String {
     }
 }
 
-fn unauthorized(host: &str, user: Option<&str>) -> String {
-    match user {
-        None => format!("{host} requires authentication: provide a user and a password"),
-        Some(user) => format!(
+fn unauthorized(host: &str, user: Option<&str>, reason: Option<&str>) -> String {
+    match (user, reason) {
+        (None, None) => format!("{host} requires authentication: provide a user and a password"),
+        (None, Some(reason)) => format!("{host} rejected the request: {reason}"),
+        (Some(user), Some(reason)) => format!("{host} rejected user {user:?}: {reason}"),
+        (Some(user), None) => format!(
             "{host} rejected user {user:?}: the password is wrong, or the user lacks the required permission"
         ),
     }

@@ -197,7 +197,9 @@ impl Response {
     }
 
     fn unauthorized(&self) -> Error {
-        Error::Unauthorized { host: self.host.to_string(), user: self.user.clone() }
+        let detail = self.headers().get(headers::DETAIL).and_then(|detail| detail.to_str().ok());
+        let reason = detail.map(str::to_owned);
+        Error::Unauthorized { host: self.host.to_string(), user: self.user.clone(), reason }
     }
 
     /// Parses the error code and outcome from rq's error header.

@@ -72,6 +72,18 @@ pub struct MountCall {
     pub action: Option<Action>,
 }
 
+impl MountCall {
+    /// Whether a mount that may only read can send this call. It then neither writes, nor keeps others
+    /// from writing, nor takes part in running an application.
+    pub fn only_reads(&self) -> bool {
+        match &self.action {
+            Some(Action::Renew(renewal)) => !renewal.holds_lock && renewal.exclusive_ms == 0,
+            Some(Action::Confirm(()) | Action::Leave(_)) => true,
+            _ => false,
+        }
+    }
+}
+
 /// The operation of a [`MountCall`].
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub enum Action {

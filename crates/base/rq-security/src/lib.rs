@@ -6,7 +6,7 @@
 //!   on rotation. [`ClientTls`] does the same for connections to other nodes, and [`OutboundTls`] serves HTTP clients.
 //!   [`ClusterSecret`] lets both sides prove that they know a shared secret.
 //! - *May this caller do that?* [`Users`] holds the users of the credentials file and decides
-//!   about one [`Permission`] at a time.
+//!   about one [`Access`] at a time.
 //!
 //! The crate only reads files: it opens no sockets and needs no async runtime. It may be called
 //! from any thread. It must never retain, log or display a password, and never grant access because a file could not be read.
@@ -25,7 +25,7 @@ mod watch;
 pub use credentials::Credentials;
 pub use error::Error;
 pub use password::{generate_password, hash_password, is_stored_password};
-pub use permission::{Access, Permission, Permissions};
+pub use permission::{Access, Grants, Permission, Permissions};
 pub use secret::{ClusterSecret, PROOF_BYTES, Proof, SecretKey, SecretKeys};
 pub use tls::{
     CertificateDetails, CertificateFacts, ClientCertificates, ClientTls, ClientTlsOptions,
@@ -33,4 +33,4 @@ pub use tls::{
     ServerTls, ServerTlsOptions, ServerTrust, TlsCounts, explain, explain_certificate,
     is_ca_certificate,
 };
-pub use users::{AccessDecision, StoredPassword, Users};
+pub use users::{AccessDecision, GrantReport, StoredPassword, Users};

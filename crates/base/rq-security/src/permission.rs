@@ -2,7 +2,9 @@
 //!
 //! The names are those of the credentials file. An unknown name makes the file invalid.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, fmt, sync::Arc};
+
+use rq_sql::grants::{Grant, Privilege, TableGrants};
 
 /// One permission, as the credentials file names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -40,34 +42,46 @@ pub enum Permission {
     Mount,
     /// Create, run, change and remove every application's directory.
     App,
+    /// Mount the database for reading: read all its pages. [`Permission::Mount`] implies this.
+    MountReadOnly,
 }
 
-/// What a caller wants to do, or is granted.
+/// What a caller wants to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Access {
     /// Everything that a permission covers.
     Permission(Permission),
     /// Running the application with this name: `app:NAME`, which [`Permission::App`] implies.
     App(String),
+    /// Running SQL: any with all of these permissions, and otherwise what the caller's grants allow.
+    Sql(&'static [Permission]),
 }
 
 impl Access {
-    /// Parses a name of the credentials file.
-    ///
-    /// # Errors
-    /// The name is unknown. The message lists the known ones.
-    pub fn parse(name: &str) -> Result<Self, String> {
-        let is_name = |app: &&str| {
-            !app.is_empty()
-                && app.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it))
-        };
-        if let Some(app) = name.strip_prefix("app:").filter(is_name) {
-            return Ok(Self::App(app.to_owned()));
+    /// Running statements that read.
+    pub const READ: Self = Self::Sql(&[Permission::Query]);
+    /// Running statements that write.
+    pub const WRITE: Self = Self::Sql(&[Permission::Execute]);
+    /// Running statements of both kinds.
+    pub const READ_WRITE: Self = Self::Sql(&[Permission::Query, Permission::Execute]);
+}
+
+/// Names what a caller needs for the access.
+impl fmt::Display for Access {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Permission(permission) => write!(f, "the permission {}", permission.name()),
+            Self::App(name) => write!(f, "the permission app:{}", name.escape_default()),
+            Self::Sql([Permission::Query]) => {
+                f.write_str("the permission query, or a grant such as select:TABLE")
+            }
+            Self::Sql([_]) => {
+                f.write_str("the permission execute, or a grant such as insert:TABLE")
+            }
+            Self::Sql(_) => {
+                f.write_str("the permissions query and execute, or a grant such as insert:TABLE")
+            }
         }
-        Permission::from_name(name).map(Self::Permission).ok_or_else(|| {
-            let known = Permission::EVERY.map(Permission::name).join(", ");
-            format!("there is no permission {name:?}; the accepted values are {known}, app:NAME")
-        })
     }
 }
 
@@ -77,42 +91,136 @@ impl From<Permission> for Access {
     }
 }
 
+/// The permissions with which a user can read or change tables without a grant. All but the first two
+/// get at the whole database.
+const BYPASSING: [Permission; 8] = [
+    Permission::Query,
+    Permission::Execute,
+    Permission::Backup,
+    Permission::Load,
+    Permission::Mount,
+    Permission::MountReadOnly,
+    Permission::Join,
+    Permission::JoinReadOnly,
+];
+
 /// Everything that one user is granted.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Grants {
+pub struct Grants {
     permissions: Permissions,
     apps: BTreeSet<String>,
+    pub(crate) tables: Arc<TableGrants>,
 }
 
 impl Grants {
-    pub(crate) fn insert(&mut self, access: Access) {
-        match access {
-            Access::Permission(permission) => self.permissions.insert(permission),
-            Access::App(name) => self.apps.extend([name]),
+    /// Parses the `perms` of one user.
+    ///
+    /// # Errors
+    /// A name is invalid, or a permission would leave the user's grants without effect.
+    pub fn parse(names: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Self, String> {
+        let mut grants = Self::default();
+        for name in names {
+            grants.insert(name.as_ref())?;
         }
+
+        let Self { permissions, tables, .. } = &grants;
+        let unlimited = if permissions.allow(Permission::Execute) && !tables.is_empty() {
+            if permissions.holds(Permission::All) { Permission::All } else { Permission::Execute }
+        } else if permissions.holds(Permission::Query) && tables.has(Privilege::Select) {
+            Permission::Query
+        } else {
+            return Ok(grants);
+        };
+        let name = unlimited.name();
+        Err(format!(
+            "the permission {name} applies to all tables, so grants per table would not restrict \
+             the user; remove either {name} or those grants"
+        ))
     }
 
+    fn insert(&mut self, name: &str) -> Result<(), String> {
+        let is_app_name = |app: &&str| {
+            !app.is_empty()
+                && app.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it))
+        };
+        if let Some(app) = name.strip_prefix("app:").filter(is_app_name) {
+            self.apps.insert(app.to_owned());
+        } else if let Some(grant) = Grant::parse(name)? {
+            Arc::make_mut(&mut self.tables).extend([grant]);
+        } else if let Some(permission) = Permission::from_name(name) {
+            self.permissions.insert(permission);
+        } else {
+            let known = Permission::EVERY.map(Permission::name).join(", ");
+            return Err(format!(
+                "there is no permission {name:?}; the accepted values are {known}, app:NAME, and \
+                 grants such as select:TABLE"
+            ));
+        }
+        Ok(())
+    }
+
+    /// These grants together with those that every caller has.
+    pub(crate) fn with(&self, everybody: &Self) -> Self {
+        let permissions = Permissions(self.permissions.0 | everybody.permissions.0);
+        let mut tables = TableGrants::clone(&self.tables);
+        tables.extend(everybody.tables.iter());
+        tables.has_query = permissions.allow(Permission::Query);
+        Self { permissions, apps: &self.apps | &everybody.apps, tables: Arc::new(tables) }
+    }
+
+    /// Whether the permissions allow the access, whatever the grants per table are.
     pub(crate) fn allow(&self, access: &Access) -> bool {
         match access {
             Access::Permission(permission) => self.permissions.allow(*permission),
             Access::App(name) => {
                 self.permissions.allow(Permission::App) || self.apps.contains(name)
             }
+            Access::Sql(needed) => needed.iter().all(|it| self.permissions.allow(*it)),
         }
     }
 
-    /// The names of the grants, in a fixed order.
+    /// Whether the grants per table allow some statements of this access.
+    pub(crate) fn allow_restricted(&self, access: &Access) -> bool {
+        match access {
+            Access::Sql([Permission::Query]) => !self.tables.is_empty(),
+            Access::Sql(_) => self.tables.can_write(),
+            Access::Permission(_) | Access::App(_) => false,
+        }
+    }
+
+    /// Whether the access rests on `mount-read-only`, which the previous release does not know.
+    pub(crate) fn relies_on_read_only_mount(&self, access: &Access) -> bool {
+        *access == Permission::MountReadOnly.into() && !self.permissions.allow(Permission::Mount)
+    }
+
+    /// Whether anything here is unknown to the previous release.
+    pub(crate) fn needs_upgrade(&self) -> bool {
+        !self.tables.is_empty() || self.permissions.holds(Permission::MountReadOnly)
+    }
+
+    /// The first permission of a user, or of everybody, that bypasses the user's own grants.
+    pub(crate) fn bypassing_permission(&self, everybody: &Self) -> Option<Permission> {
+        let combined = self.with(everybody).permissions;
+        let bypasses = |permission: &Permission| match permission {
+            Permission::Query => self.tables.has(Privilege::Select),
+            _ => !self.tables.is_empty(),
+        };
+        BYPASSING.into_iter().filter(bypasses).find(|permission| combined.allow(*permission))
+    }
+
+    /// The names of the grants, in a fixed order and spelling.
     pub(crate) fn names(&self) -> Vec<String> {
         let held = Permission::EVERY.into_iter().filter(|it| self.permissions.holds(*it));
         held.map(|it| it.name().to_owned())
             .chain(self.apps.iter().map(|it| format!("app:{it}")))
+            .chain(self.tables.iter().map(|grant| grant.to_string()))
             .collect()
     }
 }
 
 impl Permission {
     /// Every permission, in declaration order.
-    pub const EVERY: [Self; 16] = [
+    pub const EVERY: [Self; 17] = [
         Self::All,
         Self::Join,
         Self::JoinReadOnly,
@@ -129,6 +237,7 @@ impl Permission {
         Self::Ui,
         Self::Mount,
         Self::App,
+        Self::MountReadOnly,
     ];
 
     /// Returns the name used in credentials files.
@@ -150,6 +259,7 @@ impl Permission {
             Self::Ui => "ui",
             Self::Mount => "mount",
             Self::App => "app",
+            Self::MountReadOnly => "mount-read-only",
         }
     }
 
@@ -169,13 +279,14 @@ impl Permissions {
         self.0 |= 1 << permission as u8;
     }
 
-    /// Whether the set grants a permission: directly, through `all`, or through the alias of `join-read-only`.
+    /// Whether the set grants a permission: directly, or through one that implies it.
     pub fn allow(self, permission: Permission) -> bool {
         self.holds(Permission::All)
             || self.holds(permission)
             || match permission {
                 Permission::JoinReadOnly => self.holds(Permission::JoinReadReplica),
                 Permission::JoinReadReplica => self.holds(Permission::JoinReadOnly),
+                Permission::MountReadOnly => self.holds(Permission::Mount),
                 _ => false,
             }
     }
@@ -218,6 +329,7 @@ mod tests {
                 let synonyms = [Permission::JoinReadOnly, Permission::JoinReadReplica];
                 let expected = held == Permission::All
                     || held == asked
+                    || (held == Permission::Mount && asked == Permission::MountReadOnly)
                     || (synonyms.contains(&held) && synonyms.contains(&asked));
                 assert_eq!(set.allow(asked), expected, "{held:?} held, {asked:?} asked");
             }

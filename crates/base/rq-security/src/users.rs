@@ -18,8 +18,9 @@ use std::{
 };
 
 use aws_lc_rs::digest::{SHA256, digest};
+use rq_sql::grants::TableGrants;
 use rq_text::json::{Document, JsonError, Parsed};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     credentials::Credentials,
@@ -40,20 +41,39 @@ const UNSUPPORTED_HASHES: [&str; 10] =
     ["$2a$", "$2b$", "$2y$", "$argon2i$", "$argon2d$", "$scrypt$", "$apr1$", "$5$", "$6$", "$y$"];
 
 /// The result of a permission check.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AccessDecision {
     /// The operation is allowed.
     Allow,
-    /// The operation is denied: the credentials are missing or wrong, or lack the permission.
+    /// For [`Access::Sql`]: the caller may run the statements that these grants allow.
+    Restrict(Arc<TableGrants>),
+    /// The operation is denied, because the credentials are missing or wrong.
     Deny,
+    /// The operation is denied for this reason, which is not the password. The text is ASCII.
+    Forbid(String),
     /// Too many passwords are waiting for verification. The caller may retry shortly.
     Busy,
 }
 
+/// The grants of the users file, for a review of the cluster.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct GrantReport {
+    /// Each grant, with one of the users who have it.
+    pub grants: BTreeMap<String, String>,
+    /// The users with a permission that bypasses their grants, and that permission.
+    pub bypassed: BTreeMap<String, &'static str>,
+    /// The members whose upgrade the file waits for.
+    pub awaited_members: Vec<String>,
+}
+
+/// Lists the members that run the previous release, or stay compatible with it.
+type LaggingMembers = Box<dyn Fn() -> Vec<String> + Send + Sync>;
+
 /// Authenticates callers and checks their permissions.
 ///
 /// - Without a credentials file, everything is allowed.
-/// - A decision never depends on time or on earlier failures, only on the file and the caller.
+/// - A decision never depends on time or on earlier failures, only on the file, the caller, and
+///   whether the cluster is upgraded.
 /// - All methods may be called from many threads at once.
 pub struct Users {
     source: Option<UsersFile>,
@@ -64,6 +84,7 @@ struct UsersFile {
     watch: Watch,
     verifier: Verifier,
     table: RwLock<Arc<UserTable>>,
+    lagging_members: RwLock<LaggingMembers>,
 }
 
 #[derive(Default)]
@@ -79,11 +100,16 @@ struct UserTable {
     digest: String,
     /// Whether any password is stored as plain text.
     has_plain_passwords: bool,
+    /// Whether the previous release would reject the file.
+    needs_upgrade: bool,
+    report: GrantReport,
 }
 
 struct User {
     secret: Secret,
     permissions: Grants,
+    /// The same together with those of everybody.
+    combined: Grants,
 }
 
 /// How the credentials file stores a user's password.
@@ -112,7 +138,34 @@ impl Users {
             Verifier::new().map_err(|reason| Error::BadUsers { path: path.clone(), reason })?;
         let watch = Watch::new(vec![path.clone()], interval);
         let table = RwLock::new(Arc::new(load(&path, &verifier)?));
-        Ok(Self { source: Some(UsersFile { path, watch, verifier, table }) })
+        let lagging_members = RwLock::<LaggingMembers>::new(Box::new(Vec::new));
+        Ok(Self { source: Some(UsersFile { path, watch, verifier, table, lagging_members }) })
+    }
+
+    /// Denies whatever needs a grant or `mount-read-only` while `lagging_members` names a member.
+    /// Such a member may reject the file, and then gives its previous users their previous rights.
+    pub fn await_upgrade(&self, lagging_members: impl Fn() -> Vec<String> + Send + Sync + 'static) {
+        if let Some(source) = &self.source {
+            *source.lagging_members.write().unwrap_or_else(PoisonError::into_inner) =
+                Box::new(lagging_members);
+        }
+    }
+
+    /// Describes the grants; `None` if the file has nothing that depends on the upgrade.
+    pub fn grant_report(&self) -> Option<GrantReport> {
+        let source = self.source.as_ref()?;
+        let table = source.current();
+        table.needs_upgrade.then(|| GrantReport {
+            awaited_members: source.lagging_members(),
+            ..table.report.clone()
+        })
+    }
+
+    /// Why the file was rejected when it last changed, if it was.
+    pub fn reload_failure(&self) -> Option<String> {
+        let source = self.source.as_ref()?;
+        source.current();
+        source.watch.failure()
     }
 
     /// The users whose password is empty, except `*`.
@@ -198,10 +251,13 @@ impl Users {
         let Some(source) = &self.source else { return Some(AccessDecision::Allow) };
         let table = source.current();
         // Permissions granted to `*` apply even with wrong credentials.
-        if access.is_some_and(|access| table.everybody.allow(access)) {
-            return Some(AccessDecision::Allow);
+        let as_everybody = access.and_then(|access| source.judge(&table.everybody, access));
+        if as_everybody == Some(AccessDecision::Allow) {
+            return as_everybody;
         }
-        let Some(credentials) = credentials else { return Some(AccessDecision::Deny) };
+        let as_everybody = Some(as_everybody.unwrap_or(AccessDecision::Deny));
+        let Some(credentials) = credentials else { return as_everybody };
+
         let verify = |secret| verify(&source.verifier, secret, credentials.password());
         let user = table.users.get(credentials.username());
         let mut verdict = user.map_or(Verdict::Mismatch, |user| verify(&user.secret));
@@ -212,22 +268,47 @@ impl Users {
         {
             verdict = verify(decoy);
         }
-        match verdict {
-            Verdict::Match
-                if user.is_some_and(|user| {
-                    access.is_none_or(|access| user.permissions.allow(access))
-                }) =>
-            {
-                Some(AccessDecision::Allow)
-            }
-            Verdict::Match | Verdict::Mismatch => Some(AccessDecision::Deny),
-            Verdict::Busy => Some(AccessDecision::Busy),
-            Verdict::NeedsHash => None,
+
+        match (verdict, user, access) {
+            (Verdict::Match, Some(_), None) => Some(AccessDecision::Allow),
+            (Verdict::Match, Some(user), Some(access)) => source
+                .judge(&user.combined, access)
+                .or_else(|| Some(AccessDecision::Forbid(format!("the user needs {access}")))),
+            (Verdict::Match | Verdict::Mismatch, ..) => as_everybody,
+            (Verdict::Busy, ..) => Some(AccessDecision::Busy),
+            (Verdict::NeedsHash, ..) => None,
         }
     }
 }
 
 impl UsersFile {
+    /// Decides for the holder of `grants`; `None` if they do not cover the access at all.
+    fn judge(&self, grants: &Grants, access: &Access) -> Option<AccessDecision> {
+        let decision = if grants.allow(access) {
+            if !grants.relies_on_read_only_mount(access) {
+                return Some(AccessDecision::Allow);
+            }
+            AccessDecision::Allow
+        } else if grants.allow_restricted(access) {
+            AccessDecision::Restrict(Arc::clone(&grants.tables))
+        } else {
+            return None;
+        };
+
+        Some(match self.lagging_members().first() {
+            None => decision,
+            Some(member) => AccessDecision::Forbid(format!(
+                "grants and mount-read-only take effect only once the upgrade is complete, and node \
+                 {} runs 0.11 or has -stay-compatible",
+                member.escape_default()
+            )),
+        })
+    }
+
+    fn lagging_members(&self) -> Vec<String> {
+        self.lagging_members.read().unwrap_or_else(PoisonError::into_inner)()
+    }
+
     /// Returns the current users, reloading the file if it has changed.
     fn current(&self) -> Arc<UserTable> {
         let refresh = self.watch.refresh(|| {
@@ -255,6 +336,23 @@ impl UsersFile {
     }
 }
 
+impl UserTable {
+    /// Adds the grants of everybody to those of each user, and describes the result.
+    fn combine_grants(&mut self) {
+        for (name, user) in self.users.iter_mut().collect::<BTreeMap<_, _>>() {
+            user.combined = user.permissions.with(&self.everybody);
+            self.needs_upgrade |= user.permissions.needs_upgrade();
+
+            for grant in user.permissions.tables.iter() {
+                self.report.grants.entry(grant.to_string()).or_insert_with(|| name.clone());
+            }
+            if let Some(permission) = user.permissions.bypassing_permission(&self.everybody) {
+                self.report.bypassed.insert(name.clone(), permission.name());
+            }
+        }
+    }
+}
+
 fn load(path: &Path, verifier: &Verifier) -> Result<UserTable, Error> {
     let invalid = |reason: String| Error::BadUsers { path: path.to_owned(), reason };
     let parsed = read_entries(path)?;
@@ -272,9 +370,8 @@ fn load(path: &Path, verifier: &Verifier) -> Result<UserTable, Error> {
     let mut table = UserTable::default();
     for (index, entry) in entries.iter().enumerate() {
         let UserEntry { username, .. } = entry;
-        let permissions = entry
-            .permissions()
-            .map_err(|reason| invalid(format!("user number {}: {reason}", index + 1)))?;
+        let permissions = Grants::parse(&entry.perms)
+            .map_err(|reason| invalid(format!("user number {}: perms: {reason}", index + 1)))?;
         let secret = verifier.store(entry.password()).map_err(|reason| Error::BadPasswordHash {
             path: path.to_owned(),
             username: username.clone(),
@@ -282,16 +379,19 @@ fn load(path: &Path, verifier: &Verifier) -> Result<UserTable, Error> {
         })?;
         entry.warn(path);
         if username == EVERYBODY {
-            table.everybody = permissions.clone();
+            table.everybody = permissions.with(&Grants::default());
         } else if entry.password().is_empty() {
             table.without_password.push(username.clone());
         }
-        table.users.insert(username.clone(), User { secret, permissions });
+        table
+            .users
+            .insert(username.clone(), User { secret, permissions, combined: Grants::default() });
     }
     if !refusals.is_empty() {
         return Err(Error::UnsafePasswords { path: path.to_owned(), reason: refusals.join("; ") });
     }
 
+    table.combine_grants();
     let costliest = table.users.values().map(|user| &user.secret).max_by_key(|one| one.cost());
     table.decoy = costliest.and_then(Secret::decoy);
     table.digest = digest_of(&table.users);
@@ -364,14 +464,6 @@ struct UserEntry {
 impl UserEntry {
     fn password(&self) -> &str {
         self.password.as_deref().unwrap_or_default()
-    }
-
-    fn permissions(&self) -> Result<Grants, String> {
-        let mut permissions = Grants::default();
-        for name in &self.perms {
-            permissions.insert(Access::parse(name).map_err(|reason| format!("perms: {reason}"))?);
-        }
-        Ok(permissions)
     }
 
     /// Says why the entry would admit others than its author intends. Never quotes the password.

@@ -13,6 +13,7 @@
 //! - [`batch`]: whether a statement can run in batches of rows.
 //! - [`export`]: the statements with which other programs export a database.
 //! - [`foreign_keys`]: how rq's tools enforce foreign keys.
+//! - [`grants`]: permissions per table and column.
 //! - [`inserts`]: the consecutive inserts of a script that can share a request.
 //! - [`literal`]: values as SQL expressions.
 //! - [`messages`]: errors that another process recognizes by their text.
@@ -35,6 +36,7 @@ pub mod calls;
 pub mod classify;
 pub mod export;
 pub mod foreign_keys;
+pub mod grants;
 pub mod inserts;
 pub mod literal;
 pub mod messages;
@@ -46,6 +48,7 @@ pub mod sqlite_messages;
 pub mod tables;
 
 pub use change::{ChangeKind, ChangedTable, RowChange};
+pub use grants::Rights;
 pub use identifier::quote_identifier;
 pub use outcome::{Column, End, ErrorKind, Origin, Outcome, ResultSink, Rows, SinkError, SqlError};
 pub use statement::{Parameter, Statement};

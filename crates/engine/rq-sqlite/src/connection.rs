@@ -288,6 +288,21 @@ pub(crate) fn open_copy_through(
     Ok(VfsConnection { connection, _vfs: vfs })
 }
 
+/// Opens an empty database in memory, with the same functions as the database.
+///
+/// # Errors
+/// SQLite reports an error.
+pub(crate) fn open_in_memory() -> Result<Connection, SqliteError> {
+    let connection = Connection::open_in_memory()?;
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, false)?;
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, true)?;
+    connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 0)?;
+    functions::install_maths(&connection)?;
+    functions::install_regexp(&connection)?;
+    extension::load_all(&connection)?;
+    Ok(connection)
+}
+
 /// How a copy is opened.
 #[derive(Clone, Copy)]
 pub(crate) enum Access {

@@ -10,13 +10,15 @@ use rusqlite::{Connection, ffi};
 
 static FUNCTIONS: OnceLock<ExtensionFunctions> = OnceLock::new();
 
-/// The lowercase names of the extensions' functions that are not declared deterministic.
+/// The lowercase names of the extensions' functions that need a decision.
 #[derive(Debug)]
 pub struct ExtensionFunctions {
-    /// Those that the operator has listed as deterministic.
+    /// Those that are not declared deterministic, but that the operator has listed as such.
     pub listed: BTreeSet<String>,
-    /// The others, which writes may not call.
+    /// The others that are not declared deterministic, which writes may not call.
     pub unlisted: BTreeSet<String>,
+    /// Those that are declared innocuous, which restricted users may call.
+    pub(crate) innocuous: BTreeSet<String>,
 }
 
 /// A row of `PRAGMA function_list`: the name, whether it is built in, the number of arguments, and the flags.
@@ -30,18 +32,28 @@ pub(crate) fn definitions(connection: &Connection) -> rusqlite::Result<BTreeSet<
 
 /// Records the functions that the extensions have added to a connection.
 pub(crate) fn record<'a>(added: impl Iterator<Item = &'a Definition>, listed: &[String]) {
-    let undeclared = added.filter(|(.., flags)| flags & ffi::SQLITE_DETERMINISTIC == 0);
-    let (listed, unlisted) = undeclared
-        .map(|(name, ..)| name.to_ascii_lowercase())
+    let added: Vec<_> = added.collect();
+    let without_flags = |wanted: i32| -> BTreeSet<_> {
+        let lacking = added.iter().filter(|(.., flags)| flags & wanted == 0);
+        lacking.map(|(name, ..)| name.to_ascii_lowercase()).collect()
+    };
+
+    // A name can have several definitions, of which all must be innocuous.
+    let innocuous = &without_flags(0) - &without_flags(ffi::SQLITE_INNOCUOUS);
+    let (listed, unlisted) = without_flags(ffi::SQLITE_DETERMINISTIC)
+        .into_iter()
         .partition(|name| listed.iter().any(|listed| listed.eq_ignore_ascii_case(name)));
-    FUNCTIONS.get_or_init(|| ExtensionFunctions { listed, unlisted });
+    FUNCTIONS.get_or_init(|| ExtensionFunctions { listed, unlisted, innocuous });
 }
 
 impl ExtensionFunctions {
     /// The functions of this process's extensions.
     pub fn get() -> &'static Self {
-        static NONE: ExtensionFunctions =
-            ExtensionFunctions { listed: BTreeSet::new(), unlisted: BTreeSet::new() };
+        static NONE: ExtensionFunctions = ExtensionFunctions {
+            listed: BTreeSet::new(),
+            unlisted: BTreeSet::new(),
+            innocuous: BTreeSet::new(),
+        };
         FUNCTIONS.get().unwrap_or(&NONE)
     }
 

@@ -105,6 +105,7 @@ mod extension;
 mod extension_functions;
 mod file;
 mod functions;
+mod grants;
 mod hooks;
 mod ids;
 mod large_blocks;

@@ -3,7 +3,9 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use rq_sql::{Column, End, Outcome, ResultSink, Rows, SinkError, Statement, Value, ValueRef};
+use rq_sql::{
+    Column, End, Outcome, ResultSink, Rights, Rows, SinkError, Statement, Value, ValueRef,
+};
 use tempfile::TempDir;
 
 use crate::{
@@ -152,7 +154,7 @@ pub(crate) fn collect(readers: &Readers, query: &Query<'_>) -> Result<Vec<Outcom
 /// Runs statement strings without parameters.
 pub(crate) fn read(readers: &Readers, sql: &[&str]) -> Vec<Outcome> {
     let statements: Vec<_> = sql.iter().copied().map(Statement::new).collect();
-    collect(readers, &Query { statements: &statements, ..Query::default() }).unwrap()
+    collect(readers, &Query::new(&statements, &Rights::Unrestricted)).unwrap()
 }
 
 /// The values of a result, or the message of its error.

@@ -65,6 +65,7 @@ impl From<rq_client::Error> for Error {
         use rq_client::Error as E;
         let (kind, advice) = match &error {
             E::Address { .. } | E::Settings(_) | E::File { .. } => (ErrorKind::Usage, ""),
+            E::Unauthorized { reason: Some(_), .. } => (ErrorKind::Unauthorized, ""),
             E::Unauthorized { .. } => (
                 ErrorKind::Unauthorized,
                 " (a mount needs the permission \"mount\", and a directory \"app:NAME\")",

@@ -105,7 +105,7 @@ impl<O: StepOutput> BatchRun<'_, O> {
         let commit = begin + statements.len() + 1;
         let results = match runner.execute_atomically(statements, writes).await {
             Ok(AtomicOutcome::Results(results)) => results,
-            Ok(AtomicOutcome::TooLarge) => return None,
+            Ok(AtomicOutcome::RunSeparately) => return None,
             // Clients report the error of the first step that has no result.
             Err(failure) => {
                 self.report(begin, Err(failure));
@@ -154,7 +154,7 @@ fn atomic(runner: &Runner<'_>, steps: &[BatchStep], begin: usize) -> Option<Atom
     };
     let mut statements = Vec::new();
     let bytes_max =
-        runner.stream.memory.available(runner.context.caller.may_write).min(ATOMIC_BYTES_MAX);
+        runner.stream.memory.available(runner.context.caller.may_write()).min(ATOMIC_BYTES_MAX);
     let mut bytes = 0;
     for (index, step) in steps.iter().enumerate().skip(begin + 1) {
         if !requires(step, &Condition::Ok(index - 1), begin) {

@@ -85,7 +85,7 @@ pub(crate) async fn run(
         let (may_change, may_begin) = effects(&runner, &steps);
         let context = runner.context;
         lock(&lines).early_baton =
-            Some(lease.early_baton(may_change, may_begin, context.caller.may_write));
+            Some(lease.early_baton(may_change, may_begin, context.caller.may_write()));
         let mut runner = Runner { stream: &mut lease.stream, context };
         batch::run(&mut runner, &steps, &mut Output(Arc::clone(&lines))).await;
         lock(&lines).finish(lease);

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use rq_node::{BeginOption, Caller, Level, Route, SessionState};
+use rq_node::{BeginOption, Caller, Level, Route, SessionRights, SessionState};
 use rq_security::Credentials;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -41,11 +41,11 @@ struct ResponseHead {
 }
 
 pub(crate) fn encode_request(call: &HranaRequest, response_bytes_max: usize) -> Bytes {
-    let Caller { route, level, may_write, releases_lock, holds_lock, begin } = &call.caller;
+    let Caller { route, level, releases_lock, holds_lock, begin, .. } = &call.caller;
     let head = RequestHead {
         is_cursor: call.form == Form::Cursor,
         level: level.name().to_owned(),
-        may_write: *may_write,
+        may_write: call.caller.may_write(),
         releases_lock: *releases_lock,
         holds_lock: *holds_lock,
         begins_immediately: *begin != BeginOption::AsWritten,
@@ -59,19 +59,22 @@ pub(crate) fn encode_request(call: &HranaRequest, response_bytes_max: usize) -> 
     join(&head, std::slice::from_ref(&call.body))
 }
 
-/// Decodes a request of a user with these credentials, who `may_write` according to this node. Also returns the
+/// Decodes a request of a user with these credentials, who has these `rights` on this node. Also returns the
 /// maximum size of the response.
 pub(crate) fn decode_request(
     bytes: &Bytes,
     credentials: Option<Credentials>,
-    may_write: bool,
+    mut rights: SessionRights,
 ) -> Option<(HranaRequest, usize)> {
     let (head, body): (RequestHead, _) = split(bytes)?;
     let levels = [Level::None, Level::Weak, Level::Linearizable, Level::Strong];
+    if !head.may_write {
+        rights.writes = None;
+    }
     let caller = Caller {
         route: Route { credentials, forward: true, timeout: head.timeout, retries: 0 },
         level: levels.into_iter().find(|level| level.name() == head.level)?,
-        may_write: may_write && head.may_write,
+        rights,
         releases_lock: head.releases_lock,
         holds_lock: head.holds_lock,
         begin: match (head.begins_concurrently, head.begins_immediately) {

@@ -78,7 +78,7 @@ impl Runner<'_> {
 
         let classified = SessionSql::new(sql);
         self.stream.update_reservation();
-        if !self.stream.memory.grow(classified.memory_bytes(), self.context.caller.may_write) {
+        if !self.stream.memory.grow(classified.memory_bytes(), self.context.caller.may_write()) {
             return Err(HranaError::new("UNAVAILABLE", format!("{EXHAUSTED}; try again later")));
         }
         self.stream.stored.insert(id, classified);
@@ -171,8 +171,8 @@ impl Runner<'_> {
     ) -> Result<AtomicOutcome, HranaError> {
         self.check_halted()?;
         let bytes = statements.iter().map(SessionStatement::memory_bytes).sum();
-        if !self.stream.memory.grow(bytes, self.context.caller.may_write) {
-            return Ok(AtomicOutcome::TooLarge);
+        if !self.stream.memory.grow(bytes, self.context.caller.may_write()) {
+            return Ok(AtomicOutcome::RunSeparately);
         }
         let outcome = self.stream.session.execute_atomically(statements, &self.context.caller);
         let outcome = with_deadline(self.context.deadline, Box::pin(outcome)).await;
@@ -196,7 +196,7 @@ impl Runner<'_> {
             Intent::Savepoint(_) => session.outcome().is_none(),
             _ => !session.is_autocommit() && session.outcome().is_none(),
         };
-        if !is_recorded || memory.grow(statement.memory_bytes(), self.context.caller.may_write) {
+        if !is_recorded || memory.grow(statement.memory_bytes(), self.context.caller.may_write()) {
             return Ok(());
         }
         session.abort(EXHAUSTED.to_owned());

@@ -124,7 +124,7 @@ impl Runner<'_> {
         rest: &mut Statements<'_>,
     ) -> Option<Vec<SessionStatement>> {
         let caller = &self.context.caller;
-        let mut available = self.stream.memory.available(caller.may_write);
+        let mut available = self.stream.memory.available(caller.may_write());
         let mut body = Vec::new();
         loop {
             consume_budget().await;
@@ -142,7 +142,7 @@ impl Runner<'_> {
         let is_atomic = body.iter().any(|statement| statement.intent().is_write())
             && self.stream.session.can_execute_atomically(&body, caller);
         let bytes = body.iter().map(SessionStatement::memory_bytes).sum();
-        (is_atomic && self.stream.memory.grow(bytes, caller.may_write)).then_some(body)
+        (is_atomic && self.stream.memory.grow(bytes, caller.may_write())).then_some(body)
     }
 }
 

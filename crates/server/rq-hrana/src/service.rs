@@ -8,7 +8,9 @@ use std::{
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rq_api::results::MemoryBudget;
-use rq_node::{Caller, Error, Intent, Node, SessionHost, SessionState, TransactionOutcome};
+use rq_node::{
+    Caller, Error, Intent, Node, SessionHost, SessionRights, SessionState, TransactionOutcome,
+};
 use rq_security::Credentials;
 use tokio::{sync::Semaphore, time::Instant};
 
@@ -242,7 +244,7 @@ impl Hrana {
             context.halt_error.get_or_insert(context.failure(error));
         }
         if !lease.was_in_table()
-            && self.streams.is_full(context.caller.may_write)
+            && self.streams.is_full(context.caller.may_write())
             && work.may_leave_state()
         {
             self.streams.counters.rejected.add(1);
@@ -301,12 +303,12 @@ impl SessionHost for Hrana {
         &self,
         request: Bytes,
         credentials: Option<Credentials>,
-        may_write: bool,
+        rights: SessionRights,
     ) -> BoxFuture<'static, Result<Bytes, Error>> {
         let this = self.this.upgrade();
         Box::pin(async move {
             let this = this.ok_or(Error::ShuttingDown)?;
-            let (call, bytes_max) = forward::decode_request(&request, credentials, may_write)
+            let (call, bytes_max) = forward::decode_request(&request, credentials, rights)
                 .ok_or_else(|| Error::internal("malformed request for a session"))?;
             Ok(forward::encode_response(this.run_forwarded(call, bytes_max).await))
         })

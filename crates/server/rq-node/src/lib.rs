@@ -128,7 +128,7 @@ pub use serving::hosting::{
 pub use serving::load::{LoadProgress, Replacement, ReplacementError, ScriptRun, StagedLoad};
 pub use serving::read::long::{CancelOnDrop, LongRead};
 pub use serving::read::running::RunningRead;
-pub use serving::transaction::coordinator::{Begin, BeginOption, Caller};
+pub use serving::transaction::coordinator::{Begin, BeginOption, Caller, SessionRights};
 pub use serving::transaction::error::{SessionError, StatementError};
 pub use serving::transaction::listing::{OpenTransaction, OpenTransactions, TransactionState};
 pub use serving::transaction::outcome::{NotCommitted, StoredOutcome, TransactionOutcome};

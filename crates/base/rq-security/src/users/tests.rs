@@ -73,10 +73,14 @@ fn each_caller_has_the_permissions_in_the_file() {
     ];
     for (caller, allowed) in rows {
         for permission in Permission::EVERY {
-            let expected = if allowed.contains(&permission) {
-                AccessDecision::Allow
-            } else {
-                AccessDecision::Deny
+            let has_password = ["reader:q", "nothing:n", "*:"].contains(&caller);
+            let expected = match (allowed.contains(&permission), has_password) {
+                (true, _) => AccessDecision::Allow,
+                (false, false) => AccessDecision::Deny,
+                (false, true) => AccessDecision::Forbid(format!(
+                    "the user needs the permission {}",
+                    permission.name()
+                )),
             };
             assert_eq!(fixture.check(caller, permission), expected, "{caller:?} {permission:?}");
         }
@@ -362,5 +366,44 @@ fn the_digest_covers_names_permissions_and_hashes_but_no_plain_password() {
         let mode = std::os::unix::fs::PermissionsExt::from_mode(mode);
         fs::set_permissions(directory.path().join("users.json"), mode).unwrap();
         assert_eq!(users.exposes_passwords(), is_exposed);
+    }
+}
+
+#[test]
+fn only_sql_that_the_permissions_do_not_cover_is_restricted() {
+    let fixture = open(
+        r#"[{"username": "analyst", "password": "p", "perms": ["select:Orders"]},
+            {"username": "clerk", "password": "p", "perms": ["query", "insert:orders"]},
+            {"username": "*", "perms": ["select:products"]}]"#,
+    )
+    .unwrap();
+    let grants = |name, password, access| match fixture
+        .users
+        .check(Credentials::new(name, password).as_ref(), access)
+    {
+        AccessDecision::Restrict(grants) => {
+            grants.iter().map(|it| it.to_string()).collect::<Vec<_>>().join(" ")
+        }
+        other => format!("{other:?}"),
+    };
+
+    assert_eq!(grants("analyst", "p", Access::READ), "select:orders select:products");
+    assert_eq!(grants("analyst", "wrong", Access::READ), "select:products");
+    assert_eq!(grants("analyst", "wrong", Access::WRITE), "Deny");
+    assert!(grants("analyst", "p", Access::WRITE).contains("a grant such as insert:TABLE"));
+    assert_eq!(grants("clerk", "p", Access::READ), "Allow");
+    assert_eq!(grants("clerk", "p", Access::READ_WRITE), "insert:orders select:products");
+
+    fixture.users.await_upgrade(|| vec!["b".to_owned()]);
+    assert!(grants("analyst", "p", Access::READ).contains("node b runs 0.11"));
+    assert_eq!(grants("clerk", "p", Access::READ), "Allow");
+}
+
+#[test]
+fn grants_beside_a_permission_that_covers_them_are_refused() {
+    for perms in [r#""execute", "select:t""#, r#""all", "delete:t""#, r#""select:t.c", "query""#] {
+        let file = format!(r#"[{{"username": "a", "password": "p", "perms": [{perms}]}}]"#);
+        let error = open(file).err().unwrap().to_string();
+        assert!(error.contains("would not restrict the user"), "{error}");
     }
 }

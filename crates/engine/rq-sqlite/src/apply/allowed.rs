@@ -38,6 +38,11 @@ const PRAGMAS: &str = "\
     reverse_unordered_selects schema_version short_column_names table_info table_list table_xinfo trusted_schema \
     user_version writable_schema";
 
+/// Whether a function of SQLite is allowed. Its name is in lower case.
+pub(crate) fn is_function(name: &str) -> bool {
+    contains(FUNCTIONS, name)
+}
+
 /// Whether a statement may scan a virtual table of this module, whose name is in lower case.
 pub(super) fn is_module(module: &str) -> bool {
     match module.strip_prefix("pragma_") {

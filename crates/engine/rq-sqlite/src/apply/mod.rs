@@ -1,6 +1,6 @@
 //! Applies entries on the one writer connection: which statements are allowed, how they run, what they may use.
 
-mod allowed;
+pub(crate) mod allowed;
 pub(crate) mod alter_column;
 pub(crate) mod authorizer;
 pub(crate) mod budget;

@@ -29,6 +29,7 @@ use crate::{
     file::metadata::Metadata,
     file::state::{self, StoredState},
     file::written::Listeners,
+    grants::{Catalog, CatalogReader, GrantChecker},
     read::readers::Readers,
     statement::prepared::PreparedStatement,
 };
@@ -108,6 +109,7 @@ struct PageConnection {
     page_size: PreparedStatement,
     begin: PreparedStatement,
     rollback: PreparedStatement,
+    catalog: CatalogReader,
     metadata: Metadata,
     connection: VfsConnection,
 }
@@ -297,6 +299,18 @@ impl PageReader {
         self.with("reading the WAL", |opened, _| Ok(listeners.report_frames(&opened.connection)))
     }
 
+    /// The tables and views of the last committed schema.
+    pub(crate) fn catalog(
+        &mut self,
+        checker: &GrantChecker,
+    ) -> Result<Arc<Catalog>, PageReadError> {
+        self.with("reading the schema", |opened, _| {
+            let catalog = opened.catalog.pin(&opened.connection, checker);
+            opened.catalog.release();
+            catalog
+        })
+    }
+
     /// Whether the schema contains only SQLite's internal objects.
     pub(crate) fn is_empty(&mut self) -> Result<bool, PageReadError> {
         let sql = "SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*')";
@@ -360,6 +374,7 @@ impl PageConnection {
             page_size: prepare("PRAGMA page_size")?,
             begin: prepare("BEGIN")?,
             rollback: prepare("ROLLBACK")?,
+            catalog: CatalogReader::default(),
             metadata: readers.metadata().clone(),
             connection,
         })

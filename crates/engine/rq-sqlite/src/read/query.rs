@@ -17,7 +17,7 @@ mod rows;
 
 use std::time::Instant;
 
-use rq_sql::{ResultSink, Statement, classify::mentions};
+use rq_sql::{ResultSink, Rights, Statement, classify::mentions};
 
 pub(crate) use self::control::QueryControl;
 use self::control::StopReason;
@@ -36,10 +36,12 @@ const LONGEST_ALLOWED_TEXT: usize = 64 * 1024;
 const INTEGRITY_CHECKS: [&str; 2] = ["integrity_check", "quick_check"];
 
 /// A read request.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Query<'a> {
     /// The statement strings, in order.
     pub statements: &'a [Statement],
+    /// What the statements may do.
+    pub rights: &'a Rights,
     /// Whether all statements see the same snapshot of the database.
     pub transaction: bool,
     /// At this time the running statement is stopped, and all later ones fail. Also limits the wait for a connection.
@@ -56,7 +58,21 @@ pub struct Query<'a> {
     pub describes: bool,
 }
 
-impl Query<'_> {
+impl<'a> Query<'a> {
+    /// A request without limits, each of whose statements sees the latest state.
+    pub fn new(statements: &'a [Statement], rights: &'a Rights) -> Self {
+        Self {
+            statements,
+            rights,
+            transaction: false,
+            deadline: None,
+            cancel: None,
+            step_allowance: None,
+            session: None,
+            describes: false,
+        }
+    }
+
     fn text_bytes(&self) -> usize {
         self.statements.iter().map(|statement| statement.sql.len()).sum()
     }
@@ -149,9 +165,9 @@ impl Readers {
         let spill = Allowance::of(self.temporary_bytes());
         let account = Account::open(Charge::Held);
         let end = if query.step_allowance.is_some() {
-            reader.run_with_cost_limit(query, sink)
+            reader.run_with_cost_limit(query, self.grant_checker(), sink)
         } else {
-            reader.run(query, sink)
+            reader.run(query, self.grant_checker(), sink)
         };
         drop((spill, account));
         foreign_keys_before.map(|on| reader.swap_foreign_keys(on)).transpose()?;

@@ -19,6 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rq_sql::SqlError;
 use rq_sync::lock;
 use thiserror::Error;
 
@@ -30,6 +31,7 @@ use crate::{
     file::metadata::Metadata,
     file::state::MaintenanceTimes,
     file::written::Listeners,
+    grants::{CatalogReader, GrantChecker},
     ids::reservations::IdReservations,
     local_time::LocalTime,
     options::Options,
@@ -89,6 +91,9 @@ pub enum QueryError {
     /// A read on a snapshot would exceed its step allowance, or would have to wait.
     #[error("the read must be repeated without a step allowance")]
     Yielded,
+    /// A statement of a restricted user is not allowed, or cannot be compiled. Nothing has run.
+    #[error("{}", .0.message)]
+    Refused(SqlError),
     /// No connection could be opened.
     #[error(transparent)]
     Local(#[from] LocalError),
@@ -132,6 +137,7 @@ struct Pool {
     page_readers: PageReaderRegistry,
     /// The subscribers to written pages.
     listeners: Listeners,
+    grant_checker: GrantChecker,
 }
 
 #[derive(Default)]
@@ -156,6 +162,7 @@ pub(crate) struct Reader {
     pub(crate) rollback: PreparedStatement,
     /// A statement that reads nothing, but makes the connection notice a changed schema.
     pub(crate) schema_probe: PreparedStatement,
+    pub(crate) catalog: CatalogReader,
     pub(crate) control: Arc<QueryControl>,
     pub(crate) watch: Arc<ReaderAuthorizer>,
     /// The origin of `total_changes()`. On the connection of a snapshot, also the clock and the randomness of SQL.
@@ -236,6 +243,7 @@ impl Readers {
             changed: Condvar::new(),
             page_readers: PageReaderRegistry::default(),
             listeners: Listeners::default(),
+            grant_checker: GrantChecker::new(options.foreign_keys),
         };
         Self { pool: Arc::new(pool) }
     }
@@ -281,6 +289,10 @@ impl Readers {
 
     pub(crate) fn listeners(&self) -> &Listeners {
         &self.pool.listeners
+    }
+
+    pub(crate) fn grant_checker(&self) -> &GrantChecker {
+        &self.pool.grant_checker
     }
 
     pub(crate) fn page_readers(&self) -> &PageReaderRegistry {
@@ -527,6 +539,7 @@ impl Reader {
                 &connection,
                 "SELECT 1 FROM sqlite_schema LIMIT 0",
             )?,
+            catalog: CatalogReader::default(),
             control: Arc::clone(control),
             watch,
             entry_context,

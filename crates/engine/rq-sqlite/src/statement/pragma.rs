@@ -227,6 +227,14 @@ pub(crate) fn decide(name: &str, value: Option<&str>, now: &DatabaseSettings) ->
     }
 }
 
+/// Whether a PRAGMA has no effect, whatever its value.
+pub(crate) fn is_ignored(name: &str) -> bool {
+    let known = TABLE.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
+    known.is_none_or(|(_, usage)| {
+        matches!(usage, PragmaKind::Ignored | PragmaKind::IgnoredAndEchoed)
+    })
+}
+
 /// Whether `PRAGMA name = value` changes a setting that lasts until the request ends.
 pub fn ends_with_request(name: &str) -> bool {
     let mut known = TABLE.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));
@@ -337,7 +345,7 @@ pub(super) fn describes_connection(name: &str) -> bool {
 }
 
 /// The PRAGMA whose table-valued form is named `table`.
-pub(super) fn pragma_of(table: &str) -> Option<&str> {
+pub(crate) fn pragma_of(table: &str) -> Option<&str> {
     let (prefix, name) = table.split_at_checked("pragma_".len())?;
     prefix.eq_ignore_ascii_case("pragma_").then_some(name)
 }

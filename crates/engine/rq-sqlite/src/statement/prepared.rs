@@ -244,12 +244,17 @@ impl PreparedStatement {
     /// Describes the columns. After a change of the schema the first step recompiles the statement, so call this after
     /// that step.
     pub(crate) fn columns(&mut self) -> &[Column] {
-        let recompiled = self.status(ffi::SQLITE_STMTSTATUS_REPREPARE, false);
+        let recompiled = self.recompilations();
         if self.columns_generation != Some(recompiled) {
             self.columns = (0..self.column_count()).map(|index| self.describe(index)).collect();
             self.columns_generation = Some(recompiled);
         }
         &self.columns
+    }
+
+    /// How often SQLite has compiled the statement again, as it does after a change of the schema.
+    pub(crate) fn recompilations(&self) -> c_int {
+        self.status(ffi::SQLITE_STMTSTATUS_REPREPARE, false)
     }
 
     /// The value of a column of the current row.

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use rq_sql::{Column, End, ResultSink, SinkError, Statement, ValueRef};
+use rq_sql::{Column, End, ResultSink, Rights, SinkError, Statement, ValueRef};
 use rq_sqlite::{
     Applied, ApplyError, FaultDisk, FaultHook, FileOperation, OLDEST_RULES, Options, Query,
     ResultLimits, Verdict, WriterOptions,
@@ -257,7 +257,8 @@ impl Run {
         let readers = self.reopening.parts().readers.clone();
         self.reading = Some(std::thread::spawn(move || {
             let statements = [Statement::new("SELECT * FROM sqlite_schema"), Statement::new(SLOW)];
-            let query = Query { statements: &statements, transaction: true, ..Query::default() };
+            let query =
+                Query { transaction: true, ..Query::new(&statements, &Rights::Unrestricted) };
             // What it reads does not matter, nor whether it succeeds.
             drop(readers.query(&query, &mut NullSink));
         }));

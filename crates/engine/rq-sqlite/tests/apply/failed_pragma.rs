@@ -1,6 +1,6 @@
 //! A PRAGMA with a syntax error, which SQLite alone would put into effect.
 
-use rq_sql::{Outcome, Statement, Value};
+use rq_sql::{Outcome, Rights, Statement, Value};
 use rq_sqlite::{
     CancelFlag, RULES_5, RULES_6, ReadLimits, SessionState, TransactionStep, Transcript,
 };
@@ -29,8 +29,12 @@ fn it_takes_effect_only_in_entries_before_rules_6_and_never_in_a_revalidation() 
             engine.apply(&Item { rules, ..Item::requests(vec![unified(&[MALFORMED, READ])]) });
         assert_eq!(is_on(&applied.requests[0].results[1].outcome), rules == RULES_5);
 
-        let limits =
-            ReadLimits { deadline: None, cancel: CancelFlag::default(), step_allowance: None };
+        let limits = ReadLimits {
+            rights: Rights::Unrestricted,
+            deadline: None,
+            cancel: CancelFlag::default(),
+            step_allowance: None,
+        };
         let mut transcript = Transcript::new(1, SessionState::default(), false);
         let snapshot =
             engine.parts().readers.snapshot(&transcript, None, &limits).unwrap().unwrap();

@@ -3,7 +3,7 @@
 use std::{io, path::Path, sync::Arc, time::Duration};
 
 use rq_history::{Chunk, Write};
-use rq_sql::{Column, End, Outcome, ResultSink, SinkError, Statement, ValueRef};
+use rq_sql::{Column, End, Outcome, ResultSink, Rights, SinkError, Statement, ValueRef};
 use rq_sqlite::{
     Applied, ApplyError, Budget, ChangeListener, Database, Entry, EntryId, EntryRequest,
     EntryTransaction, HistorySink, Image, LocalError, Maintenance, Mode, MountState, NEWEST_RULES,
@@ -222,7 +222,7 @@ impl Engine {
     /// Runs statements on a reader, and returns their outcomes.
     pub(crate) fn read(&mut self, texts: &[&str]) -> Vec<End> {
         let statements: Vec<Statement> = texts.iter().map(|sql| Statement::new(*sql)).collect();
-        let query = Query { statements: &statements, ..Query::default() };
+        let query = Query::new(&statements, &Rights::Unrestricted);
         let mut ends = Ends::default();
         let end = self.parts().readers.query(&query, &mut ends).unwrap();
         assert_eq!(end, QueryEnd::Done);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rq_sql::{Column, End, ResultSink, SinkError, Statement, ValueRef};
+use rq_sql::{Column, End, ResultSink, Rights, SinkError, Statement, ValueRef};
 use rq_sqlite::{
     CancelFlag, Maintenance, NEWEST_RULES, Query, RULES_9, ReadLimits, SessionState,
     TransactionStep, Transcript,
@@ -80,13 +80,18 @@ impl ResultSink for Texts {
 fn read(engine: &mut Engine, sql: &str) -> String {
     let statements = [Statement::new(sql)];
     let mut texts = Texts::default();
-    let query = Query { statements: &statements, ..Query::default() };
+    let query = Query::new(&statements, &Rights::Unrestricted);
     engine.parts().readers.query(&query, &mut texts).unwrap();
     texts.0
 }
 
 fn read_in_transaction(engine: &mut Engine, sql: &str) -> String {
-    let limits = ReadLimits { deadline: None, cancel: CancelFlag::new(), step_allowance: None };
+    let limits = ReadLimits {
+        rights: Rights::Unrestricted,
+        deadline: None,
+        cancel: CancelFlag::new(),
+        step_allowance: None,
+    };
     let transcript = Transcript::new(1, SessionState::default(), false);
     let snapshot = engine.parts().readers.snapshot(&transcript, None, &limits).unwrap().unwrap();
     let statement = Statement::new(sql);

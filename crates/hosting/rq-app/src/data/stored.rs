@@ -14,7 +14,7 @@ use rq_mount_protocol::{
     directory::{APPLICATION_ID, CHUNK_BYTES, Entry, FORMAT_VERSION, FileRange, FileType, Inode},
     sqlite_files::{Repair, Repairs, may_need_repair, ranges_to_examine},
 };
-use rq_sql::{Column, End, ErrorKind, ResultSink, SinkError, Statement, Value, ValueRef};
+use rq_sql::{Column, End, ErrorKind, ResultSink, Rights, SinkError, Statement, Value, ValueRef};
 use rq_sqlite::{Query, Readers};
 use rq_terminal::failure::{Exit, Failure};
 
@@ -239,9 +239,8 @@ impl StoredDirectory {
     ) -> Result<Vec<T>, Failure> {
         let statements = &[Statement::with(sql.replace('#', &self.number.to_string()), values)];
         let query = Query {
-            statements,
             deadline: Some(Instant::now() + QUERY_TIMEOUT),
-            ..Query::default()
+            ..Query::new(statements, &Rights::Unrestricted)
         };
         let mut sink = ParsedRows { parse, rows: Vec::new(), error: None };
         self.readers.query(&query, &mut sink).map_err(|error| self.damaged(&error.to_string()))?;

@@ -184,10 +184,11 @@ async fn outcome(mut response: Response) -> Result<Outcome, Error> {
     mount_outcome(response.host(), &body)
 }
 
-/// Checks that the cluster has a leader, supports mounts, and accepts the credentials. The leader ignores the confirmation
-/// of a mount that it does not know.
-pub(crate) async fn check_cluster(client: &Client) -> Result<(), Error> {
-    let call = MountCall { origin: Origin::default(), action: Some(Action::Confirm(())) };
+/// Checks that the cluster has a leader, supports mounts, and accepts the credentials. The leader ignores these calls
+/// from a mount that it does not know, and the second needs the permission to write.
+pub(crate) async fn check_cluster(client: &Client, only_reads: bool) -> Result<(), Error> {
+    let action = if only_reads { Action::Confirm(()) } else { Action::Unlock(()) };
+    let call = MountCall { origin: Origin::default(), action: Some(action) };
     let request = repeatable(CALL_PATH, call.encode_to_vec().into(), POLL_TIMEOUT);
     match outcome(client.send(request).await?.accept().await?).await? {
         Outcome::Rejected(rejection) => Err(Error::new(ErrorKind::Incompatible, rejection.message)),

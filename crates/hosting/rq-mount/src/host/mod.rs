@@ -45,7 +45,8 @@ pub async fn check(options: &Options) -> Result<(), Error> {
     plan.cache.directory().check()?;
     mounting::check_privilege(&plan.directory, plan.files.allow_other)?;
     address::check_interfaces(&options.command.addresses)?;
-    link::check_cluster(&rq_client::Client::new(options.connection.clone())?).await
+    let only_reads = options.read_only && options.exclusive.is_none();
+    link::check_cluster(&rq_client::Client::new(options.connection.clone())?, only_reads).await
 }
 
 /// Mounts the database until the command exits, or without a command until SIGTERM or SIGINT. Returns the command's exit

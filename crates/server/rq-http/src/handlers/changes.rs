@@ -146,8 +146,12 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     // The users may change while the stream is open.
     let users = Arc::clone(call.service.users());
     let caller = call.credentials();
-    let is_allowed =
-        move || users.check(caller.as_ref(), Permission::Query) != AccessDecision::Deny;
+    let is_allowed = move || {
+        matches!(
+            users.check(caller.as_ref(), Permission::Query),
+            AccessDecision::Allow | AccessDecision::Busy
+        )
+    };
 
     let write_timeout = call.service.limits().request_time_max;
     let stream = outgoing::start("change stream", None, write_timeout, move |outlet| {

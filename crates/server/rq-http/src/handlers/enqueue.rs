@@ -30,8 +30,8 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
         Err(refusal) => return refusal,
     };
     call.statements = received.statements.len();
-    if let Some(refusal) =
-        service.slot.get().and_then(|node| refuse(call, node, &received.statements))
+    if let Some(node) = service.slot.get()
+        && let Some(refusal) = refuse(call, node, &received.statements).await
     {
         return refusal;
     }
@@ -51,7 +51,13 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
     let credentials = call.credentials();
     let transaction = call.params.transaction;
     let unit = Unit::of(transaction, &received.statements);
-    let put = service.queue.put(received.statements, transaction, received.bytes, credentials);
+    let put = service.queue.put(
+        received.statements,
+        transaction,
+        received.bytes,
+        credentials,
+        call.rights.clone(),
+    );
     let ticket = match put.await {
         Ok(ticket) => ticket,
         Err(error) => return error::json_reply(call, &error),
@@ -64,7 +70,7 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
 }
 
 /// The reply to a request that would be refused when it leaves the queue, or without the queue.
-fn refuse(call: &HttpCall<'_>, node: &Node, statements: &[Statement]) -> Option<Reply> {
+async fn refuse(call: &HttpCall<'_>, node: &Node, statements: &[Statement]) -> Option<Reply> {
     if let Err(error) = node.check_accepts_sql() {
         // While all writes are suspended, a client that does not wait needs an error status, as below.
         if !call.params.wait && error.code() == Code::InvalidRequest {
@@ -72,13 +78,17 @@ fn refuse(call: &HttpCall<'_>, node: &Node, statements: &[Statement]) -> Option<
         }
         return Some(error::json_reply(call, &error));
     }
-    let (code, message) =
-        refusals::find(call, node, RequestKind::Execute, statements).or_else(|| {
+
+    let (code, message) = match node.check_rights(statements, &call.rights, call.timeout()).await {
+        Err(Error::Request(code, message)) => (code, message),
+        Err(error) => return Some(error::text_reply(call, &error, "")),
+        Ok(()) => refusals::find(call, node, RequestKind::Execute, statements).or_else(|| {
             let functions = ExtensionFunctions::get();
             let reason =
                 statements.iter().find_map(|statement| functions.refusal(&statement.sql))?;
             Some((Code::InvalidRequest, reason))
-        })?;
+        })?,
+    };
     // A client that does not wait reads no results, and gorqlite panics at status 200 without a sequence number.
     Some(if call.params.wait {
         error::refusal_reply(call, code, &message)

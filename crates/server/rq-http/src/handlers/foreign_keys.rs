@@ -43,7 +43,8 @@ pub(crate) async fn review(call: &mut HttpCall<'_>) -> Reply {
 
 async fn begin(call: &HttpCall<'_>, choice: Option<bool>) -> Result<Review, Error> {
     let node = call.service.node()?;
-    let request = Request::query(vec![Statement::new(Schema::QUERY)], Level::Weak);
+    let request =
+        Request::query(vec![Statement::new(Schema::QUERY)], Level::Weak, call.rights.clone());
     let (results, _) = node.run(request, &call.route()).await?.collect().await?;
     let rows = match results.first().map(|result| &result.outcome) {
         Some(Outcome::Rows(table)) => &table.rows,

@@ -76,10 +76,17 @@ async fn try_undo(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
 
 fn failure(call: &HttpCall<'_>, error: &Error) -> Reply {
     match error {
-        Error::Unauthorized(_) => Reply {
-            quiet: crate::server::service::is_script(&call.head.headers),
-            ..error::unauthorized()
-        },
+        Error::Unauthorized(_) => {
+            let scope = rq_node::ClientScope::current();
+            let is_verified = scope.origin().is_some_and(|origin| !origin.user.is_empty());
+            let reason = "the user needs the permission backup to see writes, and load to undo \
+                          them; for its own writes, query and execute";
+            Reply {
+                quiet: crate::server::service::is_script(&call.head.headers),
+                detail: is_verified.then(|| reason.to_owned()),
+                ..error::unauthorized()
+            }
+        }
         _ => error::text_reply(call, error, ""),
     }
 }

@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use http::{HeaderMap, Method, StatusCode, header::UPGRADE};
 use rq_api::{error::Code, headers::LEVEL, params::BackupFormat};
 use rq_hrana::{Body, Chunks, Form, Hrana, Rejection};
-use rq_node::{BeginOption, Caller, Level, Node, SessionState};
-use rq_security::{Credentials, Permission};
+use rq_node::{BeginOption, Caller, Level, Node, SessionRights, SessionState};
+use rq_security::{Access, Credentials, Permission};
 
 use crate::server::{
     authorize, error,
@@ -84,7 +84,11 @@ pub(crate) fn as_json(reply: Reply) -> Reply {
     let code = reply.error.as_deref().and_then(|error| error.split(';').next());
     let code = code.unwrap_or("internal").to_ascii_uppercase();
     let text = String::from_utf8_lossy(&reply.body);
+    let forbidden = reply.detail.as_ref().map(|reason| format!("not authorized: {reason}"));
     let message = match text.trim_end() {
+        "" if let (StatusCode::UNAUTHORIZED, Some(forbidden)) = (reply.status, &forbidden) => {
+            forbidden
+        }
         "" if reply.status == StatusCode::UNAUTHORIZED => {
             "unauthorized: the token must be user:password, or its base64, of a user with the permission query (backup for /dump)"
         }
@@ -108,8 +112,8 @@ async fn receive<'a>(
     let invalid = |problem: String| error::bad_request(&problem);
     check_unsupported(headers).map_err(invalid)?;
     let credentials = authorize::token(headers);
-    let may_write =
-        authorize::has_permission(service, credentials.as_ref(), Permission::Execute).await;
+    let writes =
+        authorize::optional_rights(service, credentials.as_ref(), Access::READ_WRITE).await;
     let holds_lock = option(call, "lock", &["hold"]).map_err(invalid)?.is_some();
     let mut route = rq_node::Route { credentials, forward: true, ..call.route() };
     if holds_lock {
@@ -121,7 +125,10 @@ async fn receive<'a>(
         route,
         holds_lock,
         level: level(call).map_err(invalid)?,
-        may_write: may_write.map_err(refuse_permission)?,
+        rights: SessionRights {
+            reads: call.rights.clone(),
+            writes: writes.map_err(refuse_permission)?,
+        },
         releases_lock: is_set(headers, "X-Rq-Release-Lock", "1").map_err(invalid)?,
         begin: match option(call, "begin", &["deferred", "immediate", "concurrent"])
             .map_err(invalid)?
@@ -156,8 +163,8 @@ async fn receive<'a>(
 
 /// Checks that the user may keep all other writers waiting, as a load does.
 async fn permit_lock_hold(service: &Service, user: Option<&Credentials>) -> Result<(), Reply> {
-    let may_load = authorize::has_permission(service, user, Permission::Load).await;
-    if may_load.map_err(refuse_permission)? {
+    let load = authorize::optional_rights(service, user, Permission::Load.into()).await;
+    if load.map_err(refuse_permission)?.is_some() {
         return Ok(());
     }
     let message = "unauthorized: /lock/hold/ in the URL needs a user with the permission load";

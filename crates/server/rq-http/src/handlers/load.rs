@@ -15,7 +15,7 @@ use rq_node::{
     RequestKind, ScriptError,
 };
 use rq_sql::{
-    Outcome,
+    Outcome, Rights,
     classify::{Kind as Statement, kind},
 };
 
@@ -209,10 +209,17 @@ async fn run(
     let unit = Unit::of(true, &statements);
     let route = call.route();
     let execute = async |write| node.run(write, &route).await?.collect().await;
-    match execute(Request { transaction: true, unless_changed, ..Request::execute(statements) })
-        .await
+    match execute(Request {
+        transaction: true,
+        unless_changed,
+        ..Request::execute(statements, Rights::Unrestricted)
+    })
+    .await
     {
         Ok((mut written, served)) => {
+            let signature = rq_node::ClientScope::current().signature();
+            tracing::info!(component = "http", "a load has run its script{signature}");
+
             if let Some(result) = written.last_mut()
                 && matches!(result.outcome, Outcome::Error(_))
                 && let Ok(Some(sent)) = one_transaction(call, &body)
@@ -231,7 +238,7 @@ async fn run(
             {
                 let statements = vec![rq_sql::Statement::new("VACUUM")];
                 // The script has committed, so the response must not report that nothing was done.
-                match execute(Request::execute(statements)).await {
+                match execute(Request::execute(statements, Rights::Unrestricted)).await {
                     Ok((vacuumed, _)) => written.extend(
                         vacuumed
                             .into_iter()

@@ -14,9 +14,10 @@ use rq_mount_protocol::{
     },
 };
 use rq_node::{Error, PageResponse};
+use rq_security::Permission;
 
 use crate::server::{
-    authorize::authorize_app,
+    authorize::{authorize, authorize_app},
     error, outgoing,
     respond::{Reply, StreamedBody},
     routes::BINARY,
@@ -29,6 +30,12 @@ pub(crate) async fn call(call: &mut HttpCall<'_>) -> Reply {
         Ok(message) => message,
         Err(refusal) => return refusal,
     };
+    if !message.only_reads()
+        && let Err(refusal) =
+            authorize(call.service, &call.head.headers, &[Permission::Mount]).await
+    {
+        return refuse_permission(refusal);
+    }
 
     if let Some(release) = unsupported_release(call)
         && let Some(Action::Renew(renewal)) = &mut message.action

@@ -23,7 +23,9 @@ use std::{
 use rq_history::Origin;
 use rq_node::{CancelTarget, ClientScope, EffectKnown, Error, Request, Route, TimedOutcome};
 use rq_security::Credentials;
-use rq_sql::{ErrorKind, Outcome, SqlError, Statement, classify::begins_with, split::has_several};
+use rq_sql::{
+    ErrorKind, Outcome, Rights, SqlError, Statement, classify::begins_with, split::has_several,
+};
 use rq_sync::lock;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch},
@@ -125,6 +127,7 @@ struct QueuedRequest {
     waiter: Waiter,
     /// The caller; requests of different callers never share a write.
     credentials: Option<Credentials>,
+    rights: Rights,
     scope: ClientScope,
     /// Whether all statements are plain, so that the request may share a write with other requests.
     is_plain: bool,
@@ -218,6 +221,7 @@ impl Queue {
         transaction: bool,
         bytes: usize,
         credentials: Option<Credentials>,
+        rights: Rights,
     ) -> Result<Ticket, Error> {
         // A request larger than the whole queue takes all of its capacity.
         let shares = (bytes / SHARE_BYTES + 1).min(self.bytes_max / SHARE_BYTES);
@@ -243,6 +247,7 @@ impl Queue {
             sequence,
             waiter,
             credentials,
+            rights,
             scope: ClientScope::current(),
             is_plain,
             _capacity: capacity,
@@ -309,7 +314,10 @@ impl Worker {
                 }
             };
             let Some(item) = next else { return batch };
-            if !item.is_plain || item.credentials != batch[0].credentials {
+            if !item.is_plain
+                || item.credentials != batch[0].credentials
+                || item.rights != batch[0].rights
+            {
                 self.next_request = Some(item);
                 return batch;
             }
@@ -495,7 +503,8 @@ impl Worker {
             timeout: FORWARD_TIMEOUT,
             retries: 0,
         };
-        let write = Request { transaction, ..Request::execute(statements) };
+        let rights = items.first().map_or_else(Rights::none, |item| item.rights.clone());
+        let write = Request { transaction, ..Request::execute(statements, rights) };
         let accepted = scope.run(node.run(write, &route)).await?;
         let writes = scope.writes();
         for item in items {

@@ -48,7 +48,11 @@ pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
         return results::reply(call, results, ExecutionSummary::nothing());
     }
     if let Some((code, message)) = refusals::find(call, node, kind, &statements) {
-        return error::refusal_reply(call, code, &message);
+        // The remedy of another refusal would not help if a grant is missing.
+        return match node.check_rights(&statements, &call.rights, call.timeout()).await {
+            Ok(()) => error::refusal_reply(call, code, &message),
+            Err(error) => error::json_reply(call, &error),
+        };
     }
     if kind == RequestKind::Query
         && call.head.headers.get(headers::EXPORT).is_some_and(|value| value == "1")
@@ -133,7 +137,7 @@ async fn accept_on_follower<'a>(
         // A read at the query's own level finds an index that keeps the guarantee of that level.
         let probe = Request {
             timeout: query.timeout,
-            ..Request::query(vec![Statement::new("SELECT 1")], query.level)
+            ..Request::query(vec![Statement::new("SELECT 1")], query.level, query.rights.clone())
         };
         let served = node.run(probe, route).await?.served;
         if served.served_by.is_none() {
@@ -164,14 +168,12 @@ fn request(call: &HttpCall<'_>, kind: RequestKind, statements: Vec<Statement>) -
     let params = &call.params;
     Request {
         kind,
-        statements,
         transaction: params.transaction,
-        level: params.level,
         freshness: params.freshness.positive(),
         freshness_strict: params.freshness_strict,
         linearizable_timeout: params.linearizable_timeout.positive().unwrap_or(Duration::ZERO),
         timeout: params.db_timeout.positive(),
         min_index: params.min_index,
-        ..Request::default()
+        ..Request::query(statements, params.level, call.rights.clone())
     }
 }

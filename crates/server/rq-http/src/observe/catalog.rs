@@ -202,6 +202,8 @@ metrics! {
         "Requests by endpoint and status class. SQL errors have status 200.";
     HTTP_UNAUTHORIZED_TOTAL: Counter "rq_http_unauthorized_total"
         "Requests rejected for lack of permission.";
+    HTTP_FAILED_LOGINS_TOTAL: Counter "rq_http_failed_logins_total"
+        "Requests with a wrong user name or password.";
     HTTP_CONNECTIONS_TOTAL: Counter "rq_http_connections_total"
         "Connections accepted.";
     HTTP_CONNECTIONS_REFUSED_TOTAL: Counter "rq_http_connections_refused_total"

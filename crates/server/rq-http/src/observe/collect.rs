@@ -23,6 +23,7 @@ const DEBUG_VARS: &[(Metric, &str, &str)] = &[
     (catalog::WRITE_STATEMENT_ERRORS_TOTAL, "db", "execution_errors"),
     (catalog::READS_CANCELLED_TOTAL, "db", "reads_cancelled"),
     (catalog::HTTP_UNAUTHORIZED_TOTAL, "http", "auth_fail"),
+    (catalog::HTTP_FAILED_LOGINS_TOTAL, "http", "failed_logins"),
     (catalog::HTTP_CONNECTIONS_TOTAL, "http", "connections_accepted"),
     (catalog::HTTP_CONNECTIONS_REFUSED_TOTAL, "http", "connections_refused"),
     (catalog::HTTP_REQUESTS_OVERLOADED_TOTAL, "http", "requests_overloaded"),

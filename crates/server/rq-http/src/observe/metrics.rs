@@ -74,6 +74,8 @@ rq_node::counters! {
     authorized = "http" "auth_ok";
     /// Permissions denied.
     denied = "http" "auth_fail";
+    /// Requests with a wrong user name or password.
+    failed_logins = "http" "failed_logins";
     /// Requests for the console.
     console = "http" "ui";
     /// Requests rejected by the limits on concurrent requests or memory.

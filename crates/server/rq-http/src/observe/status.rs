@@ -258,7 +258,14 @@ fn http(service: &Service, status: Option<&Status>) -> shown::Http {
     }
     if let Some(digest) = options.users.digest() {
         let exposed = options.users.exposes_passwords();
-        other.insert("users".to_owned(), json!({ "digest": digest, "passwords_exposed": exposed }));
+        let mut users = json!({ "digest": digest, "passwords_exposed": exposed });
+        if let Some(reason) = options.users.reload_failure() {
+            users["rejected"] = json!(reason);
+        }
+        if let Some(report) = options.users.grant_report() {
+            users["restrictions"] = json!(report);
+        }
+        other.insert("users".to_owned(), users);
     }
     shown::Http {
         auth: if options.users.is_restricted() { "enabled" } else { "disabled" }.to_owned(),

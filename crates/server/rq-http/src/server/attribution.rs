@@ -5,7 +5,7 @@ use std::{fmt::Write as _, sync::Arc};
 use http::header::USER_AGENT;
 use rq_history::Origin;
 use rq_node::ClientScope;
-use rq_security::{AccessDecision, Permission};
+use rq_security::{Access, AccessDecision, Permission};
 
 use crate::server::{authorize, routes::Endpoint, service::HttpCall};
 
@@ -14,30 +14,42 @@ const NAME_BYTES_MAX: usize = 64;
 
 /// The scope of a request that has passed the checks of its route.
 pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScope {
+    // The second value is an access that the route has checked.
     let (credentials, checked) = match endpoint {
-        Endpoint::Execute | Endpoint::Request => (call.credentials(), Some(Permission::Execute)),
-        Endpoint::Hrana(_) => (authorize::token(&call.head.headers), Some(Permission::Execute)),
-        Endpoint::Load | Endpoint::Stage | Endpoint::Boot => {
-            (call.credentials(), Some(Permission::Load))
-        }
-        Endpoint::MountCall => (call.credentials(), Some(Permission::Mount)),
-        Endpoint::Query => (call.credentials(), Some(Permission::Query)),
-        Endpoint::Undo => (call.credentials(), None),
+        Endpoint::Execute => (call.credentials(), Some(Access::WRITE)),
+        Endpoint::Request => (call.credentials(), Some(Access::READ_WRITE)),
+        Endpoint::Query => (call.credentials(), Some(Access::READ)),
+        Endpoint::Hrana(_) => (authorize::token(&call.head.headers), Some(Access::READ)),
+        Endpoint::MountCall => (call.credentials(), Some(Permission::MountReadOnly.into())),
+        Endpoint::Load
+        | Endpoint::Stage
+        | Endpoint::Boot
+        | Endpoint::History
+        | Endpoint::Undo
+        | Endpoint::Forget
+        | Endpoint::Remove
+        | Endpoint::Promote
+        | Endpoint::Demote
+        | Endpoint::Membership => (call.credentials(), None),
         _ => return ClientScope::default(),
     };
     if let Some(relayed) = ClientScope::current().origin() {
         return ClientScope::new(Some(relayed.clone()));
     }
+
+    // What everybody may do proves no name.
     let users = call.service.users();
-    let needs_password =
-        |permission| users.check_at_once(None, permission) == Some(AccessDecision::Deny);
+    let needs_password = |access| users.check_at_once(None, access) == Some(AccessDecision::Deny);
     let user = match (credentials, call.service.slot.get()) {
         (Some(credentials), _) if !users.is_restricted() => shortened(credentials.username()),
         (Some(credentials), _) if checked.is_some_and(needs_password) => {
             credentials.username().to_owned()
         }
         (Some(credentials), Some(node)) => {
-            Box::pin(node.verified_user(&credentials)).await.unwrap_or_default()
+            Box::pin(node.verified_user(&credentials)).await.unwrap_or_else(|| {
+                call.service.record_failed_login(&credentials);
+                String::new()
+            })
         }
         _ => String::new(),
     };
@@ -71,6 +83,6 @@ pub(crate) fn write_ids(scope: &ClientScope) -> Option<String> {
     header
 }
 
-fn shortened(name: &str) -> String {
+pub(super) fn shortened(name: &str) -> String {
     name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned()
 }

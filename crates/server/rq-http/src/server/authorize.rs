@@ -4,26 +4,44 @@ use std::sync::Arc;
 
 use http::{HeaderMap, header::AUTHORIZATION};
 use rq_security::{Access, AccessDecision, Credentials, Permission};
+use rq_sql::Rights;
 
-use crate::server::{routes::Route, service::Service};
+use crate::server::{
+    routes::{Endpoint, Route},
+    service::Service,
+};
 
 /// Why a caller is refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// A permission is missing: 401.
-    Denied,
+    /// A permission is missing: 401. There is a reason unless the credentials are missing or wrong.
+    Denied(Option<String>),
     /// Too many passwords are being verified: 503.
     Busy,
 }
 
-/// Checks all permissions a route needs.
+/// Checks all permissions a route needs, and returns the rights for the client's statements.
 pub(crate) async fn authorize_route(
     service: &Service,
     headers: &HeaderMap,
     route: &Route,
-) -> Result<(), Refusal> {
+) -> Result<Rights, Refusal> {
     let read: ReadCredentials = if route.endpoint.is_hrana() { token } else { basic };
-    check_all(service, headers, read, route.permissions).await
+    let accepts_grants = matches!(
+        route.endpoint,
+        Endpoint::Execute
+            | Endpoint::Query
+            | Endpoint::Request
+            | Endpoint::Hrana(_)
+            | Endpoint::ConsoleReview
+    );
+    if !accepts_grants {
+        return check_all(service, headers, read, route.permissions).await.map(|()| Rights::none());
+    }
+
+    let rights = require(service, headers, read, Access::Sql(route.permissions)).await?;
+    service.metrics().authorized.add(route.permissions.len() as u64);
+    Ok(rights)
 }
 
 /// Checks permissions that a request needs beyond those of its route.
@@ -56,25 +74,33 @@ async fn check_all(
     read: ReadCredentials,
     permissions: &[impl Clone + Into<Access>],
 ) -> Result<(), Refusal> {
-    let users = service.users();
-    if !users.is_restricted() {
-        for _ in permissions {
-            service.metrics().authorized.increment();
-        }
-        return Ok(());
-    }
-    let credentials = read(headers);
     for permission in permissions {
-        match check(service, credentials.as_ref(), permission.clone().into()).await {
-            AccessDecision::Allow => service.metrics().authorized.increment(),
-            AccessDecision::Deny => {
-                service.metrics().denied.increment();
-                return Err(Refusal::Denied);
-            }
-            AccessDecision::Busy => return Err(Refusal::Busy),
-        }
+        require(service, headers, read, permission.clone().into()).await?;
+        service.metrics().authorized.increment();
     }
     Ok(())
+}
+
+/// Checks an access without which the request is refused, and records a refusal.
+async fn require(
+    service: &Service,
+    headers: &HeaderMap,
+    read: ReadCredentials,
+    access: Access,
+) -> Result<Rights, Refusal> {
+    if !service.users().is_restricted() {
+        return Ok(Rights::Unrestricted);
+    }
+
+    let credentials = read(headers);
+    let rights = check(service, credentials.as_ref(), access).await;
+    if let Err(Refusal::Denied(reason)) = &rights {
+        service.metrics().denied.increment();
+        if let (None, Some(credentials)) = (reason, &credentials) {
+            service.record_failed_login(credentials);
+        }
+    }
+    rights
 }
 
 /// The credentials of a libSQL client, which may be a bearer token.
@@ -82,27 +108,33 @@ pub(crate) fn token(headers: &HeaderMap) -> Option<Credentials> {
     rq_hrana::credentials(headers.get(AUTHORIZATION)?.as_bytes())
 }
 
-/// Whether the caller has a permission that its route does not always require.
-pub(crate) async fn has_permission(
+/// The caller's rights for an access that its route does not always require; `None` if it has none.
+pub(crate) async fn optional_rights(
     service: &Service,
     credentials: Option<&Credentials>,
-    permission: Permission,
-) -> Result<bool, Refusal> {
-    match check(service, credentials, permission.into()).await {
-        AccessDecision::Allow => Ok(true),
-        AccessDecision::Deny => Ok(false),
-        AccessDecision::Busy => Err(Refusal::Busy),
+    access: Access,
+) -> Result<Option<Rights>, Refusal> {
+    match check(service, credentials, access).await {
+        Err(Refusal::Denied(_)) => Ok(None),
+        rights => rights.map(Some),
     }
 }
 
 async fn check(
     service: &Service,
     credentials: Option<&Credentials>,
-    permission: Access,
-) -> AccessDecision {
-    match service.users().check_at_once(credentials, permission.clone()) {
+    access: Access,
+) -> Result<Rights, Refusal> {
+    let decision = match service.users().check_at_once(credentials, access.clone()) {
         Some(decision) => decision,
-        None => check_off_thread(service, credentials.cloned(), permission).await,
+        None => check_off_thread(service, credentials.cloned(), access).await,
+    };
+    match decision {
+        AccessDecision::Allow => Ok(Rights::Unrestricted),
+        AccessDecision::Restrict(grants) => Ok(Rights::Restricted(grants)),
+        AccessDecision::Deny => Err(Refusal::Denied(None)),
+        AccessDecision::Forbid(reason) => Err(Refusal::Denied(Some(reason))),
+        AccessDecision::Busy => Err(Refusal::Busy),
     }
 }
 

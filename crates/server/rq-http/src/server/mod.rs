@@ -8,6 +8,7 @@ pub(crate) mod body;
 pub(crate) mod connection;
 pub(crate) mod error;
 pub(crate) mod exchange;
+mod failed_logins;
 mod host;
 mod origin;
 pub(crate) mod outgoing;
@@ -131,6 +132,7 @@ impl Bound {
         );
         let response_memory = MemoryBudget::new(options.limits.results_bytes_max);
         let service = Arc::new(Service {
+            failed_logins: std::sync::Mutex::default(),
             decoders: tokio::sync::Semaphore::new(options.limits.decoders_max()),
             options,
             common_headers,

@@ -155,7 +155,7 @@ pub(crate) struct Route {
     rule: Rule,
     /// The endpoint at this path.
     pub(crate) endpoint: Endpoint,
-    /// The permissions that a caller needs; all are required.
+    /// The permissions that a caller needs; all are required. For SQL, grants can replace them.
     pub(crate) permissions: &'static [Permission],
     /// The HTTP methods that the route accepts.
     pub(crate) methods: Methods,
@@ -224,8 +224,15 @@ static ROUTES: [Route; 43] = {
         row(paths::HISTORY_FORGET, Exact, E::Forget, &[P::Load], M::Post, None),
         row(paths::UNDO, Exact, E::Undo, &[], M::Post, Some(JSON)),
         row(paths::SHRINK, Exact, E::Shrink, &[P::Execute], M::Post, Some(JSON)),
-        row(rq_mount_protocol::CALL_PATH, Exact, E::MountCall, &[P::Mount], M::Post, None),
-        row(rq_mount_protocol::PAGES_PATH, Exact, E::MountPages, &[P::Mount], M::Post, None),
+        row(rq_mount_protocol::CALL_PATH, Exact, E::MountCall, &[P::MountReadOnly], M::Post, None),
+        row(
+            rq_mount_protocol::PAGES_PATH,
+            Exact,
+            E::MountPages,
+            &[P::MountReadOnly],
+            M::Post,
+            None,
+        ),
         row(rq_mount_protocol::directory::PATH_PREFIX, Prefix, E::Directory, &[], M::Post, None),
         row(paths::BOOT, Exact, E::Boot, &[P::Load], M::Post, None),
         row(paths::SNAPSHOT, Exact, E::Snapshot, &[P::Snapshot], M::Post, None),

@@ -33,6 +33,7 @@ use rq_api::{
 };
 use rq_node::{Error, Node, RequestKind};
 use rq_security::{Credentials, Users};
+use rq_sql::Rights;
 use tokio_rustls::rustls::ServerConfig;
 
 use crate::{
@@ -50,7 +51,9 @@ use crate::{
         attribution,
         authorize::{self, Refusal},
         body::{self, BodyError, BodyReservation, RequestBody},
-        error, host, origin,
+        error,
+        failed_logins::FailedLogins,
+        host, origin,
         relay::{self, Recipient},
         respond::{CommonHeaders, Reply},
         routes::{self, Endpoint, Route},
@@ -69,6 +72,7 @@ pub(crate) struct Service {
     pub(crate) options: Options,
     pub(crate) common_headers: CommonHeaders,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) failed_logins: std::sync::Mutex<FailedLogins>,
     pub(crate) traffic: Traffic,
     pub(crate) slot: NodeSlot,
     pub(crate) queue: Queue,
@@ -110,6 +114,8 @@ pub(crate) struct HttpCall<'a> {
     /// The connection's phase and timeouts; `None` for HTTP/2 streams.
     pub(crate) activity: Option<&'a Activity>,
     pub(crate) params: Params,
+    /// What the client's statements may do; nothing, unless the route runs such statements.
+    pub(crate) rights: Rights,
     /// The number of statements in the body, once it has been read.
     pub(crate) statements: usize,
     /// The query string as it was sent.
@@ -260,14 +266,24 @@ impl Service {
         let Some(route) = route else {
             return error::not_found();
         };
-        if let Err(refusal) = authorize::authorize_route(self, &head.headers, route).await {
-            return Reply { quiet: is_script(&head.headers), ..refuse(route, refusal) };
-        }
+        let rights = match authorize::authorize_route(self, &head.headers, route).await {
+            Ok(rights) => rights,
+            Err(refusal) => {
+                return Reply { quiet: is_script(&head.headers), ..refuse(route, refusal) };
+            }
+        };
         if !origin::is_permitted(head, self.options.allow_origin.as_deref()) {
             return error::not_done(StatusCode::FORBIDDEN, Code::InvalidRequest, origin::REFUSAL);
         }
         if !route.methods.allow(&head.method) {
-            return Reply { content_type: route.content_type, ..error::method_not_allowed() };
+            // `rqctl auth check` finds the permissions with such requests.
+            let has_grants = rights.grants().is_some_and(|grants| !grants.is_empty());
+            let detail = has_grants.then(|| rq_api::headers::RESTRICTED.to_owned());
+            return Reply {
+                content_type: route.content_type,
+                detail,
+                ..error::method_not_allowed()
+            };
         }
         if let Endpoint::Execute | Endpoint::Query | Endpoint::Request | Endpoint::Hrana(_) =
             route.endpoint
@@ -285,6 +301,7 @@ impl Service {
             admission,
             activity,
             params,
+            rights,
             statements: 0,
             query,
             began,
@@ -309,7 +326,7 @@ pub(crate) fn is_script(headers: &HeaderMap) -> bool {
 
 fn refuse(route: &Route, refusal: Refusal) -> Reply {
     let content_type = match refusal {
-        Refusal::Denied => route.content_type,
+        Refusal::Denied(_) => route.content_type,
         Refusal::Busy => return refuse_permission(refusal),
     };
     Reply { content_type, ..refuse_permission(refusal) }
@@ -318,7 +335,7 @@ fn refuse(route: &Route, refusal: Refusal) -> Reply {
 /// The response to a caller that lacks a permission.
 pub(crate) fn refuse_permission(refusal: Refusal) -> Reply {
     match refusal {
-        Refusal::Denied => error::unauthorized(),
+        Refusal::Denied(detail) => Reply { detail, ..error::unauthorized() },
         Refusal::Busy => {
             error::overloaded("too many passwords are being verified; try again later")
         }

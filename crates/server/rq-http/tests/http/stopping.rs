@@ -1,5 +1,7 @@
 //! Behavior before the node is open, and during shutdown.
 
+use rq_sql::Rights;
+
 use std::time::Duration;
 
 use crate::harness::{ENDLESS, Fixture, eventually, post};
@@ -120,7 +122,7 @@ fn shutdown_drains_the_queue() {
     let node = fixture.slot.get().unwrap().clone();
     let count = fixture.runtime.block_on(async move {
         let statements = vec![rq_sql::Statement::new("SELECT count(*) FROM t")];
-        let read = rq_node::Request::query(statements, rq_node::Level::Weak);
+        let read = rq_node::Request::query(statements, rq_node::Level::Weak, Rights::Unrestricted);
         node.run(read, &rq_node::Route::HERE).await.unwrap().collect().await.unwrap().0
     });
     let rq_sql::Outcome::Rows(count) = &count[0].outcome else { panic!("{count:?}") };

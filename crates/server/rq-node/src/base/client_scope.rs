@@ -123,6 +123,15 @@ impl ClientScope {
         self.0.as_ref().map(|attribution| &attribution.origin)
     }
 
+    /// The words with which a line of the log names the client; empty if there is none.
+    pub fn signature(&self) -> String {
+        let Some(Origin { user, address, .. }) = self.origin() else { return String::new() };
+        let user =
+            if user.is_empty() { "an anonymous user".to_owned() } else { format!("user {user:?}") };
+        let separator = if address.is_empty() { "" } else { " at " };
+        format!(", requested by {user}{separator}{}", address.escape_debug())
+    }
+
     /// The IDs of the latest committed writes, oldest first.
     pub fn writes(&self) -> Vec<WriteId> {
         self.0.as_ref().map(|attribution| lock(&attribution.writes).clone()).unwrap_or_default()

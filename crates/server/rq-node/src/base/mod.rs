@@ -1,5 +1,6 @@
 //! Layer 1: the types, settings and counters that all other layers use.
 
+mod access;
 pub(crate) mod archiving;
 pub(crate) mod call_kind;
 pub(crate) mod client_scope;

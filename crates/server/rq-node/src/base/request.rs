@@ -6,21 +6,23 @@ use rq_api::error::Code;
 pub use rq_api::params::Level;
 use rq_sql::classify::Refusal;
 use rq_sql::{
-    Statement, classify,
+    Rights, Statement, classify,
     token::{Token, tokens},
 };
 use rq_sqlite::{ExtensionFunctions, SessionState};
 
 use crate::{Error, base::observe::metrics::Metrics};
 
-/// Statements to run, and how. [`RequestKind::Execute`] uses only `statements`, `transaction`, `timeout` and
-/// `session`.
-#[derive(Clone, Debug, Default, PartialEq)]
+/// Statements to run, and how. [`RequestKind::Execute`] uses only `statements`, `rights`, `transaction`,
+/// `timeout` and `session`.
+#[derive(Clone, Debug, PartialEq)]
 pub struct Request {
     /// Whether the statements write, read, or may do both.
     pub kind: RequestKind,
     /// The statement strings, none empty.
     pub statements: Vec<Statement>,
+    /// What the statements may do on this node. Another node takes the rights from its own users.
+    pub rights: Rights,
     /// Whether all statements run in one transaction.
     pub transaction: bool,
     /// The read consistency level.
@@ -70,13 +72,27 @@ pub struct ServiceReport {
 
 impl Request {
     /// A write request whose statements commit independently.
-    pub fn execute(statements: Vec<Statement>) -> Self {
-        Self { kind: RequestKind::Execute, statements, ..Self::default() }
+    pub fn execute(statements: Vec<Statement>, rights: Rights) -> Self {
+        Self { kind: RequestKind::Execute, ..Self::query(statements, Level::default(), rights) }
     }
 
     /// A read request at this consistency level.
-    pub fn query(statements: Vec<Statement>, level: Level) -> Self {
-        Self { statements, level, ..Self::default() }
+    pub fn query(statements: Vec<Statement>, level: Level, rights: Rights) -> Self {
+        Self {
+            kind: RequestKind::Query,
+            statements,
+            rights,
+            transaction: false,
+            level,
+            freshness: None,
+            freshness_strict: false,
+            linearizable_timeout: Duration::ZERO,
+            timeout: None,
+            min_index: None,
+            session: None,
+            describes: false,
+            unless_changed: None,
+        }
     }
 
     /// Counts this request as one that this node runs.

@@ -12,6 +12,7 @@ use super::{Query, ReadOrWrite, control::StopReason, rows::run_statement};
 use crate::{
     cost,
     error::SqliteError,
+    grants::GrantChecker,
     memory::{self, LoweredLimit},
     read::readers::{QueryError, Reader},
     statement::bind::Arguments,
@@ -35,20 +36,36 @@ impl Reader {
     pub(super) fn run_with_cost_limit(
         &mut self,
         query: &Query<'_>,
+        checker: &GrantChecker,
         sink: &mut dyn ResultSink,
     ) -> Result<(), QueryError> {
         cost::start(cost::ALLOWANCE_COST);
-        let end = self.run(query, sink);
+        let end = self.run(query, checker, sink);
         self.control.check_cost();
         cost::finish();
         end
     }
 
+    /// Checks all statements if the caller is restricted, and then runs them on the same schema.
     pub(super) fn run(
         &mut self,
         query: &Query<'_>,
+        checker: &GrantChecker,
         sink: &mut dyn ResultSink,
     ) -> Result<(), QueryError> {
+        let Some(grants) = query.rights.grants() else { return self.run_all(query, sink) };
+        let texts = query.statements.iter().map(|statement| statement.sql.as_str());
+        let verdict = match self.catalog.pin(&self.connection, checker) {
+            Ok(catalog) => checker.check(&catalog, grants, query.session, texts),
+            Err(error) => Err(self.control.explain(error)),
+        };
+
+        let end = verdict.map_err(QueryError::Refused).and_then(|()| self.run_all(query, sink));
+        self.catalog.release();
+        end
+    }
+
+    fn run_all(&mut self, query: &Query<'_>, sink: &mut dyn ResultSink) -> Result<(), QueryError> {
         if query.transaction {
             step_once(&mut self.begin)?;
         }

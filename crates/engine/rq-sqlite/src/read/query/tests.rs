@@ -190,7 +190,7 @@ fn a_read_transaction_ended_by_a_failure_is_reported() {
     let bare = bare.reopen();
     let statements = ["SELECT count(*) FROM t", LARGE_SORT, "SELECT 1", "SELECT 2"];
     let statements = statements.map(Statement::new);
-    let query = Query { statements: &statements, transaction: true, ..Query::default() };
+    let query = Query { transaction: true, ..Query::new(&statements, &Rights::Unrestricted) };
     let outcomes = collect(&bare.parts.readers, &query).unwrap();
     assert_eq!(single(&outcomes[0]), Ok(Value::Integer(3)), "what was read before stands");
     assert!(values(&outcomes[1]).is_err_and(|message| message.starts_with("query stopped")));
@@ -262,7 +262,7 @@ fn parameters_bind_by_position_and_by_name() {
     ];
     for (statement, expected) in cases {
         let statements = [statement];
-        let query = Query { statements: &statements, ..Query::default() };
+        let query = Query::new(&statements, &Rights::Unrestricted);
         let outcomes = collect(&bare.parts.readers, &query).unwrap();
         let found = values(&outcomes[0]).map(|mut rows| rows.remove(0));
         assert_eq!(found, expected, "{statements:?}");
@@ -284,14 +284,14 @@ fn every_kind_of_value_survives_binding_and_reading() {
         Value::Blob(vec![0, 255]),
     ];
     let statements = [Statement::with("SELECT ?, ?, ?, ?, ?, ?, ?, ?, ?", sent.clone())];
-    let query = Query { statements: &statements, ..Query::default() };
+    let query = Query::new(&statements, &Rights::Unrestricted);
     for _ in 0..2 {
         let outcomes = collect(&bare.parts.readers, &query).unwrap();
         assert_eq!(values(&outcomes[0]), Ok(vec![sent.clone()]));
     }
     // Earlier bindings do not remain in the cached statement.
     let empty = [Statement::with(statements[0].sql.clone(), vec![Value::Null; 9])];
-    let query = Query { statements: &empty, ..Query::default() };
+    let query = Query::new(&empty, &Rights::Unrestricted);
     assert_eq!(
         values(&collect(&bare.parts.readers, &query).unwrap()[0]),
         Ok(vec![vec![Value::Null; 9]])
@@ -303,7 +303,7 @@ fn a_sink_that_refuses_a_row_ends_the_statement_with_its_error() {
     let bare = library();
     let statements = [Statement::new("SELECT id FROM t"), Statement::new("SELECT 1")];
     let mut sink = Collected { most_rows: 2, ..Collected::default() };
-    let query = Query { statements: &statements, ..Query::default() };
+    let query = Query::new(&statements, &Rights::Unrestricted);
     assert_eq!(bare.parts.readers.query(&query, &mut sink), Ok(QueryEnd::Done));
     assert_eq!(values(&sink.outcomes[0]), Err("too many rows"));
     assert_eq!(single(&sink.outcomes[1]), Ok(Value::Integer(1)));
@@ -314,9 +314,8 @@ fn after_the_deadline_this_and_all_later_statements_report_it() {
     let bare = library();
     let statements = ["SELECT 1", ENDLESS, "SELECT 2"].map(Statement::new);
     let mut query = Query {
-        statements: &statements,
         deadline: Some(Instant::now() + Duration::from_secs(1)),
-        ..Query::default()
+        ..Query::new(&statements, &Rights::Unrestricted)
     };
     let outcomes = collect(&bare.parts.readers, &query).unwrap();
     assert_eq!(single(&outcomes[0]), Ok(Value::Integer(1)));
@@ -337,7 +336,7 @@ fn deadline_cancellation_and_allowance_are_checked_between_statements() {
     let bare = library();
     let text = Statement::new("SELECT 1;".repeat(100_000));
     let statements = [text, Statement::new("SELECT 2")];
-    let query = Query { statements: &statements, ..Query::default() };
+    let query = Query::new(&statements, &Rights::Unrestricted);
     let message = |query: &Query<'_>| match collect(&bare.parts.readers, query) {
         Ok(outcomes) => values(&outcomes[0]).map_err(str::to_owned).map(drop),
         // On a slow machine, the query was cancelled before it started.
@@ -364,7 +363,7 @@ fn deadline_cancellation_and_allowance_are_checked_between_statements() {
     let statements = [Statement::new("SELECT 1;".repeat(6_000))];
     for (allowance, expected) in [(1_000_000, QueryEnd::Yielded), (10_000_000, QueryEnd::Done)] {
         let step_allowance = Some(allowance);
-        let query = Query { statements: &statements, step_allowance, ..Query::default() };
+        let query = Query { step_allowance, ..Query::new(&statements, &Rights::Unrestricted) };
         let end = bare.parts.readers.query(&query, &mut Collected::default());
         assert_eq!(end, Ok(expected), "with {allowance}");
     }
@@ -384,7 +383,8 @@ fn a_cancelled_query_stops_and_its_connection_stays_usable() {
         flag.cancel();
     });
     let statements = [Statement::new(ENDLESS)];
-    let query = Query { statements: &statements, cancel: Some(cancel.clone()), ..Query::default() };
+    let query =
+        Query { cancel: Some(cancel.clone()), ..Query::new(&statements, &Rights::Unrestricted) };
     let outcomes = collect(&bare.parts.readers, &query).unwrap();
     canceller.join().unwrap();
     let Outcome::Error(error) = &outcomes[0] else { panic!("{outcomes:?}") };
@@ -400,7 +400,7 @@ fn an_allowance_lets_short_queries_through_and_yields_long_ones() {
         let statements = [Statement::new("SELECT 7"), Statement::new(sql)];
         let mut sink = Collected::default();
         let query =
-            Query { statements: &statements, step_allowance: allowance, ..Query::default() };
+            Query { step_allowance: allowance, ..Query::new(&statements, &Rights::Unrestricted) };
         let end = bare.parts.readers.query(&query, &mut sink).unwrap();
         (end, sink.outcomes.len())
     };
@@ -415,7 +415,7 @@ fn an_allowance_lets_short_queries_through_and_yields_long_ones() {
     assert_eq!(run(expensive, None), (QueryEnd::Done, 2));
     // Many short statements use it up as well.
     let many = vec![Statement::new("SELECT 1"); 200];
-    let query = Query { statements: &many, step_allowance: Some(20_000), ..Query::default() };
+    let query = Query { step_allowance: Some(20_000), ..Query::new(&many, &Rights::Unrestricted) };
     let end = bare.parts.readers.query(&query, &mut Collected::default());
     assert_eq!(end, Ok(QueryEnd::Yielded));
 }
@@ -429,14 +429,14 @@ fn a_transaction_sees_one_state_and_its_begin_is_not_doubled() {
         Statement::new("SELECT missing"),
         Statement::new("SELECT count(*) FROM t"),
     ];
-    let query = Query { statements: &statements, transaction: true, ..Query::default() };
+    let query = Query { transaction: true, ..Query::new(&statements, &Rights::Unrestricted) };
     let outcomes = collect(&bare.parts.readers, &query).unwrap();
     assert_eq!(single(&outcomes[0]), Ok(Value::Integer(3)));
     assert_eq!(values(&outcomes[1]), Err("cannot start a transaction within a transaction"));
     assert_eq!(values(&outcomes[2]), Err("no such column: missing"));
     assert_eq!(single(&outcomes[3]), Ok(Value::Integer(3)));
     let statements = [Statement::new("COMMIT")];
-    let query = Query { statements: &statements, transaction: true, ..Query::default() };
+    let query = Query { transaction: true, ..Query::new(&statements, &Rights::Unrestricted) };
     let error = collect(&bare.parts.readers, &query).unwrap_err();
     assert_eq!(error.to_string(), "cannot commit - no transaction is active");
 }

@@ -11,7 +11,7 @@ use std::{
 };
 
 use rq_sql::{
-    ResultSink,
+    ResultSink, Rights,
     access::{Access, access},
 };
 
@@ -38,9 +38,11 @@ pub struct Snapshot {
     session: SessionState,
 }
 
-/// When a read on a snapshot must stop.
+/// What a read on a snapshot may do, and when it must stop.
 #[derive(Clone, Debug)]
 pub struct ReadLimits {
+    /// See [`Query::rights`].
+    pub rights: Rights,
     /// See [`Query::deadline`].
     pub deadline: Option<Instant>,
     /// See [`Query::cancel`].
@@ -213,7 +215,11 @@ impl Snapshot {
                 return Ok(false);
             }
             let mut digester = Digester::new(None);
-            self.run(loan, &recorded.step, false, limits, &mut digester)?;
+            match self.run(loan, &recorded.step, false, limits, &mut digester) {
+                // The schema or the grants have changed since the statement ran.
+                Err(QueryError::Refused(_)) => return Ok(false),
+                result => result?,
+            }
             if expected.is_some_and(|expected| expected != digester.finish()) {
                 return Ok(false);
             }
@@ -236,13 +242,12 @@ impl Snapshot {
         }
         reader.entry_context.begin_entry(step.clock_ms, step.seed);
         let query = Query {
-            statements: std::slice::from_ref(&step.statement),
             deadline: limits.deadline,
             cancel: Some(limits.cancel.clone()),
             session: Some(self.session),
             describes,
             step_allowance: limits.step_allowance,
-            ..Query::default()
+            ..Query::new(std::slice::from_ref(&step.statement), &limits.rights)
         };
         match self.readers.run_on(reader, &query, sink)? {
             QueryEnd::Done => Ok(()),

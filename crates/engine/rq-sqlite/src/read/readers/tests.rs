@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use rq_sql::{ErrorKind, Outcome, Statement, Value};
+use rq_sql::{ErrorKind, Outcome, Rights, Statement, Value};
 
 use super::*;
 use crate::{
@@ -65,7 +65,8 @@ fn no_more_connections_than_the_limit_and_waiting_ends_at_the_deadline() {
     let error = parts.readers.take(WaitLimit::Until(soon), None).err().unwrap();
     assert_eq!(error.to_string(), "context deadline exceeded");
     let statements = [Statement::new("SELECT 1")];
-    let query = Query { statements: &statements, step_allowance: Some(1000), ..Query::default() };
+    let query =
+        Query { step_allowance: Some(1000), ..Query::new(&statements, &Rights::Unrestricted) };
     let end = parts.readers.query(&query, &mut crate::testing::Collected::default());
     assert_eq!(end, Ok(crate::read::query::QueryEnd::Yielded), "an inline query never waits");
     assert_eq!(parts.readers.status(), ReadersStatus { limit: 1, open: 1, busy: 1 });
@@ -105,7 +106,7 @@ fn closing_the_pool_cancels_running_queries_and_refuses_new_ones() {
     let running = readers.clone();
     let long = thread::spawn(move || {
         let statements = [Statement::new(ENDLESS)];
-        collect(&running, &Query { statements: &statements, ..Query::default() })
+        collect(&running, &Query::new(&statements, &Rights::Unrestricted))
     });
     while readers.status().busy == 0 {
         thread::yield_now();
@@ -114,7 +115,7 @@ fn closing_the_pool_cancels_running_queries_and_refuses_new_ones() {
     let outcomes = long.join().unwrap().unwrap();
     assert!(matches!(&outcomes[0], Outcome::Error(error) if error.kind == ErrorKind::Cancelled));
     assert_eq!(readers.status().open, 0);
-    let error = collect(&readers, &Query::default()).unwrap_err();
+    let error = collect(&readers, &Query::new(&[], &Rights::Unrestricted)).unwrap_err();
     assert_eq!(error, QueryError::Closed);
 }
 

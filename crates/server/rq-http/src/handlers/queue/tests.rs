@@ -23,7 +23,8 @@ async fn ends(slot: NodeSlot, statements: [&str; 2]) -> [QueueError; 2] {
     let working = tokio::spawn(worker.run());
     let mut tickets = Vec::new();
     for sql in statements {
-        tickets.push(queue.put(statement(sql), false, 1, None).await.unwrap());
+        tickets
+            .push(queue.put(statement(sql), false, 1, None, Rights::Unrestricted).await.unwrap());
     }
     while metrics.queue_sent.get() == 0 {
         sleep(Duration::from_millis(1)).await;
@@ -42,7 +43,7 @@ async fn ends(slot: NodeSlot, statements: [&str; 2]) -> [QueueError; 2] {
 async fn after_an_abort_the_running_write_is_unknown_and_the_rest_not_done() {
     let directory = tempfile::tempdir().unwrap();
     let node = node::open(directory.path(), |_| {}).await;
-    let write = Request::execute(statement("CREATE TABLE t(a)"));
+    let write = Request::execute(statement("CREATE TABLE t(a)"), Rights::Unrestricted);
     node.run(write, &Route::HERE).await.unwrap();
     let slot = NodeSlot::new();
     assert!(slot.fill(node.clone()));

@@ -17,7 +17,9 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use rq_security::{Access, AccessDecision, Credentials, Permission};
+use rq_history::Origin;
+use rq_security::{Access, Credentials, Permission};
+use rq_sql::Rights;
 use rq_transport::{Handler, IdentityProbe, Lane, ReleaseProbe};
 
 use crate::{
@@ -177,13 +179,13 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::LosingStatements(_) => return None,
         // The revocation only makes a write fail that its sender no longer waits for.
         RpcRequest::Revoke(_) => return None,
-        RpcRequest::Execute(_) | RpcRequest::Tagged(TaggedWrite { unified: false, .. }) => {
-            ("Execute", &[Permission::Execute])
-        }
-        RpcRequest::Query(_) | RpcRequest::Session(_) => ("query", &[Permission::Query]),
-        RpcRequest::Unified(_) | RpcRequest::Tagged(_) | RpcRequest::Transaction(_) => {
-            ("Request", &[Permission::Query, Permission::Execute])
-        }
+        // SQL runs with the caller's rights, which are determined before it is decoded.
+        RpcRequest::Execute(_)
+        | RpcRequest::Query(_)
+        | RpcRequest::Unified(_)
+        | RpcRequest::Tagged(_)
+        | RpcRequest::Session(_)
+        | RpcRequest::Transaction(_) => return None,
         // The permission depends on whether it joins as a voter.
         RpcRequest::Join(_) => return None,
         RpcRequest::Notify(_) | RpcRequest::Bootstrap(_) => ("notify", &[Permission::Join]),
@@ -193,6 +195,7 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::Statements(false) => ("statements", &[Permission::Query, Permission::Status]),
         RpcRequest::Statements(true) => ("reset statements", &[Permission::LeaderOps]),
         RpcRequest::Interrupt(_) => ("cancel", &[Permission::LeaderOps]),
+        RpcRequest::Mount(call) if call.only_reads() => ("mount", &[Permission::MountReadOnly]),
         RpcRequest::Mount(_) => ("mount", &[Permission::Mount]),
         // The permission depends on the name and the operation.
         RpcRequest::Directory(_) => return None,
@@ -286,13 +289,7 @@ impl Node {
         }
         if let Some(need) = required_permissions(&operation) {
             for permission in need.permissions {
-                match inner.permit(credentials.as_ref(), *permission, need.name).await {
-                    // A short SQL script that is loaded arrives as a write.
-                    Err(Error::Unauthorized(_)) if need.permissions == [Permission::Execute] => {
-                        inner.permit(credentials.as_ref(), Permission::Load, need.name).await?;
-                    }
-                    permitted => permitted?,
-                }
+                inner.permit(credentials.as_ref(), *permission, need.name).await?;
             }
         }
         let Some(time) = time_left.filter(|_| operation.accesses_data()) else {
@@ -317,16 +314,19 @@ impl Node {
         kind: RequestKind,
         bytes: Bytes,
         tag: Option<Tag>,
+        credentials: Option<&Credentials>,
         time_left: Option<Duration>,
     ) -> Result<RpcResponse, Error> {
         let inner = self.open_inner()?;
+        let (rights, may_load) = inner.forwarded_rights(kind, credentials).await?;
+
         let limits = &inner.base.options.limits;
         let most =
             RequestLimits { statements: limits.statements_max, parameters: limits.parameters_max };
         // Decoding copies the request.
         drop(inner.base.memory.admit(bytes.len())?);
         let mut request = EncodedRequest { kind, bytes }
-            .decode(most)
+            .decode(most, rights, may_load)
             .map_err(|reason| malformed_request(&reason))?;
         let _reservation = inner.base.memory.admit(decoded_bytes(&request.statements))?;
         if request.kind != RequestKind::Query {
@@ -352,7 +352,9 @@ impl Node {
             &*inner.serving;
         let ControlLayer { membership, checks, .. } = &*inner.control;
 
-        let run = |kind, bytes, tag| self.run_forwarded(kind, bytes, tag, time_left);
+        let run = |kind, bytes, tag| {
+            self.run_forwarded(kind, bytes, tag, credentials.as_ref(), time_left)
+        };
         match operation {
             RpcRequest::Metadata(()) => Ok(inner.serve_metadata()),
             RpcRequest::Execute(bytes) => run(RequestKind::Execute, bytes, None).await,
@@ -400,7 +402,12 @@ impl Node {
             RpcRequest::Interrupt(query) => Ok(interrupt(reads, query.index).await.into()),
             RpcRequest::Join(newcomer) => {
                 let may = inner.permit_join(&newcomer, credentials.as_ref()).await?;
-                membership.join(newcomer, may).await
+                let user = match &credentials {
+                    Some(credentials) => inner.verified_user(credentials).await,
+                    None => None,
+                };
+                let origin = user.map(|user| Origin { user, ..Origin::default() });
+                ClientScope::new(origin).run(membership.join(newcomer, may)).await
             }
             RpcRequest::Notify(newcomer) => membership.notified(newcomer).await,
             RpcRequest::Bootstrap(BootstrapProposal { founder, cluster, name, raft_id }) => {
@@ -447,6 +454,7 @@ impl Inner {
         bytes: Bytes,
         credentials: Option<Credentials>,
     ) -> Result<RpcResponse, Error> {
+        self.base.authorize(credentials.as_ref(), Access::READ_WRITE, "Request").await?;
         let call = LeaderCall::decode(bytes).map_err(|reason| malformed_request(&reason))?;
         if call.holds_lock {
             self.permit(credentials.as_ref(), Permission::Load, "/lock/hold/").await?;
@@ -490,20 +498,28 @@ impl Inner {
         access: impl Into<Access>,
         name: &str,
     ) -> Result<(), Error> {
-        let (users, access) = (&self.base.options.users, access.into());
-        let decision = match users.check_at_once(credentials, access.clone()) {
-            Some(decision) => decision,
-            None => {
-                let (users, credentials) = (Arc::clone(users), credentials.cloned());
-                let check = move || users.check(credentials.as_ref(), access);
-                tokio::task::spawn_blocking(check).await.unwrap_or(AccessDecision::Deny)
-            }
+        self.base.authorize(credentials, access.into(), name).await.map(drop)
+    }
+
+    /// The rights for forwarded statements, and whether the caller could send them as a load instead.
+    async fn forwarded_rights(
+        &self,
+        kind: RequestKind,
+        credentials: Option<&Credentials>,
+    ) -> Result<(Rights, bool), Error> {
+        let (access, name) = match kind {
+            RequestKind::Execute => (Access::WRITE, "Execute"),
+            RequestKind::Query => (Access::READ, "query"),
+            RequestKind::Unified => (Access::READ_WRITE, "Request"),
         };
-        match decision {
-            AccessDecision::Allow => Ok(()),
-            AccessDecision::Deny => Err(Error::Unauthorized(name.to_owned())),
-            AccessDecision::Busy => Err(Error::Overloaded),
+        let rights = self.base.authorize(credentials, access, name).await;
+        if kind == RequestKind::Execute
+            && rights != Ok(Rights::Unrestricted)
+            && self.permit(credentials, Permission::Load, name).await.is_ok()
+        {
+            return Ok((rights.unwrap_or_else(|_| Rights::none()), true));
         }
+        Ok((rights?, false))
     }
 
     /// Checks that the caller may add this node. For a read replica, either name of the permission is accepted.

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use rq_api::error::Code;
 
-use crate::{Error, Node, Route, api::node::Inner, replication::rpc::message::RpcRequest};
+use crate::{
+    ClientScope, Error, Node, Route, api::node::Inner, replication::rpc::message::RpcRequest,
+};
 
 /// How far a client's "now" may be ahead of the leader's clock.
 const CLOCK_TOLERANCE_MS: i64 = 1000;
@@ -34,6 +36,13 @@ impl Inner {
         }
         // Later writes must have a later time.
         tokio::time::sleep(Duration::from_millis(1)).await;
-        self.serving.writes.batcher.forget_history(until_ms.min(now_ms)).await
+        self.serving.writes.batcher.forget_history(until_ms.min(now_ms)).await?;
+
+        let signature = ClientScope::current().signature();
+        tracing::info!(
+            component = "history",
+            "all members forget the earlier writes of their history{signature}"
+        );
+        Ok(())
     }
 }

@@ -201,7 +201,7 @@ impl Inner {
         }
     }
 
-    async fn verified_user(&self, credentials: &Credentials) -> Option<String> {
+    pub(super) async fn verified_user(&self, credentials: &Credentials) -> Option<String> {
         let users = &self.base.options.users;
         let decision = match users.authenticate_at_once(credentials) {
             Some(decision) => decision,

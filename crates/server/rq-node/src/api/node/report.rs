@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, os::unix::fs::MetadataExt as _, time::Duration};
 
-use rq_sql::{Statement, Value};
+use rq_sql::{Rights, Statement, Value};
 use rq_sqlite::{ExtensionFunctions, Query, QueryEnd};
 use rq_sync::lock;
 
@@ -275,7 +275,7 @@ impl Inner {
     fn query_values(&self, sql: &str, steps: u64) -> Vec<Value> {
         let statements = [Statement::new(sql)];
         let query =
-            Query { statements: &statements, step_allowance: Some(steps), ..Query::default() };
+            Query { step_allowance: Some(steps), ..Query::new(&statements, &Rights::Unrestricted) };
         let mut sink = ValueCollector::default();
         match self.state.engine.readers.query(&query, &mut sink) {
             Ok(QueryEnd::Done) => sink.values,

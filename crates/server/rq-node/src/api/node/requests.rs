@@ -4,7 +4,7 @@ use std::{fmt, sync::atomic::Ordering, time::Duration};
 
 use rq_api::error::Code;
 use rq_security::Permission;
-use rq_sql::{ResultSink, messages::NotAuthorized};
+use rq_sql::{ResultSink, Rights, Statement, messages::NotAuthorized};
 use rq_storage::Execution;
 
 use crate::{
@@ -22,7 +22,7 @@ use crate::{
         message::{RpcRequest, TaggedWrite},
         statements::EncodedRequest,
     },
-    serving::read::{ROUND_TIMEOUT, Reads, routing::RoutedRequest},
+    serving::read::{ROUND_TIMEOUT, Reads, read_error, routing::RoutedRequest},
 };
 
 /// A request that no longer depends on the leader. Only its own statements can still fail.
@@ -263,6 +263,14 @@ impl Inner {
         decode_results(&leader.raft_addr, call.await?)
     }
 
+    /// Refuses what no grant can allow, before anything else refuses it in other words.
+    pub(crate) fn screen(&self, sql: &str, rights: &Rights) -> Result<(), Error> {
+        if rights.grants().is_none() {
+            return Ok(());
+        }
+        self.state.engine.readers.screen(sql).map_err(read_error)
+    }
+
     /// Checks that the caller may read raw pages, which hold the whole database and its deleted rows.
     pub(crate) async fn permit_pages(&self, route: &Route) -> Result<(), Error> {
         match self.permit(route.credentials.as_ref(), Permission::Backup, "").await {
@@ -289,6 +297,10 @@ impl Node {
         route: &Route,
     ) -> Result<AcceptedRequest<'a>, Error> {
         let inner = self.open_inner()?;
+        for statement in &request.statements {
+            inner.screen(&statement.sql, &request.rights)?;
+        }
+
         // Once another node leads, that node decides whether a restore is still pending.
         if inner.serving.writes.awaits_initial_database.load(Ordering::Relaxed)
             && inner.replication.consensus.leader().is_none_or(|leader| leader.id == self.id())
@@ -331,6 +343,28 @@ impl Node {
         inner.run_on_leader(&request, route).await
     }
 
+    /// Checks statements against the caller's grants now. They are checked again when they run.
+    ///
+    /// # Errors
+    /// A statement is not allowed, or cannot be compiled.
+    #[crate::boxed]
+    pub async fn check_rights(
+        &self,
+        statements: &[Statement],
+        rights: &Rights,
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        let Some(grants) = rights.grants() else { return Ok(()) };
+        let reads = &self.open_inner()?.serving.reads;
+        match reads.check_grants(statements, grants).await {
+            // This node may not have applied the creation of a table yet.
+            Err(Error::Request(..)) if reads.sync(timeout).await.is_ok() => {
+                reads.check_grants(statements, grants).await
+            }
+            verdict => verdict,
+        }
+    }
+
     /// The size of the largest request that this node has the memory to forward to the leader.
     pub fn forwarded_bytes_max(&self) -> usize {
         self.inner().base.memory.forwarded_bytes_max()
@@ -340,7 +374,7 @@ impl Node {
     ///
     /// # Errors
     /// [`Error::TooLarge`], which the leader would return for the write.
-    pub fn check_write_size(&self, statements: &[rq_sql::Statement]) -> Result<(), Error> {
+    pub fn check_write_size(&self, statements: &[Statement]) -> Result<(), Error> {
         let bytes = crate::base::command::estimate(statements);
         Ok(self.inner().base.write_limits.check(statements, bytes)?)
     }

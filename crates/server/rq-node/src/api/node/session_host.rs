@@ -5,10 +5,10 @@ use std::{sync::Weak, time::Duration};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rq_api::error::Code;
-use rq_security::{Credentials, Permission};
+use rq_security::{Access, Credentials};
 
 use crate::{
-    Error, Node,
+    Error, Node, SessionRights,
     api::node::Inner,
     replication::rpc::{
         client::unexpected,
@@ -22,12 +22,12 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Keeps the sessions of a node between their requests.
 pub trait SessionHost: Send + Sync {
-    /// Serves a request that another member has forwarded. The user has the permission to query.
+    /// Serves a request that another member has forwarded. The user has these `rights` on this node.
     fn serve(
         &self,
         request: Bytes,
         credentials: Option<Credentials>,
-        may_write: bool,
+        rights: SessionRights,
     ) -> BoxFuture<'static, Result<Bytes, Error>>;
 }
 
@@ -82,14 +82,18 @@ impl Inner {
         request: Bytes,
         credentials: Option<Credentials>,
     ) -> Result<RpcResponse, Error> {
+        let reads = self.base.authorize(credentials.as_ref(), Access::READ, "query").await?;
+        let writes = match self.base.authorize(credentials.as_ref(), Access::READ_WRITE, "").await {
+            Err(Error::Unauthorized(_)) => None,
+            rights => Some(rights?),
+        };
+
         let host = self.session_host.get().and_then(Weak::upgrade);
         let host = host.ok_or_else(|| {
             Error::Request(Code::NotImplemented, "this node has no sessions".to_owned())
         })?;
-        let may_write = match self.permit(credentials.as_ref(), Permission::Execute, "").await {
-            Err(Error::Unauthorized(_)) => false,
-            permitted => permitted.map(|()| true)?,
-        };
-        host.serve(request, credentials, may_write).await.map(RpcResponse::Session)
+        host.serve(request, credentials, SessionRights { reads, writes })
+            .await
+            .map(RpcResponse::Session)
     }
 }

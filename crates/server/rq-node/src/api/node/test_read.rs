@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::{FutureExt as _, future::Shared};
-use rq_sql::Statement;
+use rq_sql::{Rights, Statement};
 use rq_sqlite::Query;
 use rq_storage::Execution;
 use rq_sync::lock;
@@ -68,7 +68,7 @@ impl Node {
         let work = move || {
             let statements = [Statement::new("SELECT 1")];
             let step_allowance = Some(TEST_READ_STEPS);
-            let query = Query { statements: &statements, step_allowance, ..Query::default() };
+            let query = Query { step_allowance, ..Query::new(&statements, &Rights::Unrestricted) };
             let result = readers.query(&query, &mut ValueCollector::default());
             *lock(&running) = None;
             drop(sender.send(result.map(drop).map_err(|error| error.to_string())));

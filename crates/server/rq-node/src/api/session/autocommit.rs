@@ -3,7 +3,7 @@
 use rq_sql::{ErrorKind, Outcome, Statement, access::Access, classify::begins_with};
 use rq_sqlite::RESULTS_TOO_LARGE;
 
-use super::{Intent, Session, SessionStatement, may_not_write};
+use super::{Intent, Session, SessionStatement, may_not_write, rights_for};
 use crate::{
     Caller, Error, Level, Request, RequestKind, SessionError, StatementOutput, TimedOutcome,
     api::node::requests::ResultSource,
@@ -19,9 +19,9 @@ pub enum AtomicOutcome {
     /// The results up to the first error, after which nothing is committed. If the commit itself fails, its error
     /// follows the results of all statements.
     Results(Vec<Result<StatementOutput, SessionError>>),
-    /// Nothing was committed, because the statements write and have large results. Run them in an interactive
-    /// transaction instead, where each result is delivered before the commit.
-    TooLarge,
+    /// Nothing was committed, because the statements write and have large results, or the grants do not allow one of
+    /// them. Run them in an interactive transaction instead, where each has its own result before the commit.
+    RunSeparately,
 }
 
 impl Session {
@@ -29,7 +29,7 @@ impl Session {
     /// must be a query, or a write that the caller is allowed to run.
     pub fn can_execute_atomically(&self, statements: &[SessionStatement], caller: &Caller) -> bool {
         let is_plain =
-            |intent: &Intent| intent.is_query() || (intent.is_write() && caller.may_write);
+            |intent: &Intent| intent.is_query() || (intent.is_write() && caller.may_write());
         self.is_autocommit()
             && !statements.is_empty()
             && statements.iter().map(SessionStatement::intent).all(is_plain)
@@ -49,16 +49,20 @@ impl Session {
         crate::ClientScope::current().begin_statement();
         self.has_failed_commit = false;
         let writes = statements.iter().any(|statement| statement.intent.is_write());
-        if writes && !caller.may_write {
+        if writes && !caller.may_write() {
             return Ok(AtomicOutcome::Results(vec![Err(may_not_write())]));
         }
         let before = (self.state, self.settings.clone());
         let statements = statements.into_iter().map(|item| item.statement).collect();
         let request = Request { transaction: true, ..self.request(statements, writes, caller) };
-        let mut results = self.collect(request, caller).await?;
+        let is_restricted = request.rights.grants().is_some();
+        let mut results = match self.collect(request, caller).await {
+            Err(Error::Request(..)) if is_restricted => return Ok(AtomicOutcome::RunSeparately),
+            results => results?,
+        };
         if results.last().is_some_and(is_undone_for_size) {
             (self.state, self.settings) = before;
-            return Ok(AtomicOutcome::TooLarge);
+            return Ok(AtomicOutcome::RunSeparately);
         }
         if let Some(position) = results.iter().position(|result| result.code() != 0) {
             results.truncate(position + 1);
@@ -100,7 +104,7 @@ impl Session {
     ) -> Result<(), (usize, SessionError)> {
         crate::ClientScope::current().begin_statement();
         self.has_failed_commit = false;
-        if !caller.may_write {
+        if !caller.may_write() {
             return Err((0, may_not_write()));
         }
         let request = self.request(vec![Statement::new(text)], true, caller);
@@ -156,7 +160,7 @@ impl Session {
             kind: if writes { RequestKind::Execute } else { RequestKind::Query },
             session: Some(self.state),
             linearizable_timeout: caller.route.timeout,
-            ..Request::query(statements, caller.level)
+            ..Request::query(statements, caller.level, rights_for(writes, caller))
         }
     }
 

@@ -13,7 +13,7 @@ mod statement;
 use std::{collections::BTreeMap, fmt};
 
 use rq_sql::{
-    Column, ErrorKind, ResultSink, Rows, Statement, Value,
+    Column, ErrorKind, ResultSink, Rights, Rows, Statement, Value,
     access::Access,
     classify::{begins_with, mentions},
     schema::AlterColumn,
@@ -237,6 +237,7 @@ impl Session {
         sink: &mut Option<RowSink>,
     ) -> Result<StatementOutput, SessionError> {
         crate::ClientScope::current().begin_statement();
+        self.node.inner().screen(&statement.sql, &rights_for(intent.is_write(), caller))?;
         intent.check()?;
         self.abort_if_in_doubt();
         let follows_failed_commit = std::mem::take(&mut self.has_failed_commit);
@@ -252,7 +253,13 @@ impl Session {
         }
         match intent {
             Intent::Rollback if follows_failed_commit => Ok(StatementOutput::default()),
-            Intent::Run(Access::Write) if !caller.may_write => Err(may_not_write()),
+            Intent::Run(Access::Write) if !caller.may_write() => {
+                // The check of a restricted user names the missing grant.
+                if caller.rights.reads.grants().is_some() {
+                    Box::pin(self.describe_autocommit(&statement.sql, caller)).await?;
+                }
+                Err(may_not_write())
+            }
             Intent::Run(Access::Write)
                 if let Some(reason) = ExtensionFunctions::get().refusal(&statement.sql) =>
             {
@@ -360,6 +367,14 @@ fn flag(name: &str, value: bool) -> StatementOutput {
 /// Whether a statement may be a PRAGMA, with or without EXPLAIN. Many take effect when they are compiled.
 fn is_pragma(sql: &str) -> bool {
     begins_with(sql, &["pragma", "explain"]) && mentions(sql, "pragma")
+}
+
+/// The rights with which a statement runs. A write that the user may not send fails elsewhere.
+fn rights_for(writes: bool, caller: &Caller) -> Rights {
+    match &caller.rights.writes {
+        Some(rights) if writes => rights.clone(),
+        _ => caller.rights.reads.clone(),
+    }
 }
 
 fn may_not_write() -> SessionError {

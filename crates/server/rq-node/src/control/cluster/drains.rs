@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use crate::{
-    Error,
+    ClientScope, Error,
     base::disk_state::DiskState,
     control::cluster::{
         Membership,
@@ -107,8 +107,9 @@ impl Membership {
         .await?;
         tracing::info!(
             component = "store",
-            "node {} is drained for up to {hold:?}",
-            member.peer.name
+            "node {} is drained for up to {hold:?}{}",
+            member.peer.name,
+            ClientScope::current().signature()
         );
         Ok(())
     }
@@ -124,8 +125,9 @@ impl Membership {
             self.store_drain(member, None, version).await?;
             tracing::info!(
                 component = "store",
-                "node {} is no longer drained: {reason}",
-                member.peer.name
+                "node {} is no longer drained: {reason}{}",
+                member.peer.name,
+                ClientScope::current().signature()
             );
         }
         Ok(())

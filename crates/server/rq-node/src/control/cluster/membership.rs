@@ -17,7 +17,7 @@ use rq_text::peer::{PeerError, PeerErrorKind, PeerFailure};
 use tokio::time::Instant;
 
 use crate::{
-    Error,
+    ClientScope, Error,
     base::compatibility::PREVIOUS_RULES,
     control::cluster::Membership,
     replication::rpc::client::CONTACT_TIMEOUT,
@@ -105,14 +105,15 @@ impl Membership {
                 self.base.metrics.joins.add(1);
                 tracing::info!(
                     component = "store",
-                    "node with ID {}, at {}, joined successfully as {}",
+                    "node with ID {}, at {}, joined successfully as {}{}",
                     peer.name,
                     peer.raft_addr,
                     if peer.replica {
                         "read replica"
                     } else {
                         "voter (promoted once it has caught up)"
-                    }
+                    },
+                    ClientScope::current().signature()
                 );
                 Ok(RpcResponse::Joined(Joined { cluster, already: false }))
             }
@@ -260,7 +261,12 @@ impl Membership {
             .consensus
             .edit_member(member, MemberEdit::Remove, expected, deadline)
             .await?;
-        tracing::info!(component = "store", "node {} removed successfully", member.peer.name);
+        let signature = ClientScope::current().signature();
+        tracing::info!(
+            component = "store",
+            "node {} removed successfully{signature}",
+            member.peer.name
+        );
         Ok(())
     }
 
@@ -310,7 +316,8 @@ impl Membership {
             consensus.edit_member(member, MemberEdit::Demote, expected, deadline).await?;
         }
         let now = if votes { "a voter (promoted once it has caught up)" } else { "a read replica" };
-        tracing::info!(component = "store", "node {name} is now {now}");
+        let signature = ClientScope::current().signature();
+        tracing::info!(component = "store", "node {name} is now {now}{signature}");
         Ok(())
     }
 

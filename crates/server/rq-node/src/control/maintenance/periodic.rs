@@ -21,7 +21,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_sql::Statement;
+use rq_sql::{Rights, Statement};
 use rq_sqlite::Maintenance;
 use rq_storage::{Execution, Log};
 
@@ -329,7 +329,7 @@ async fn end_upgrade(maintainer: &Maintainer) -> bool {
     }
     let has_old_rules = maintainer.state.engine.readers.has_old_rules();
     if has_old_rules == Ok(true) {
-        let write = Request::execute(vec![Statement::new("SELECT 1")]);
+        let write = Request::execute(vec![Statement::new("SELECT 1")], Rights::Unrestricted);
         // The next check shows whether the write succeeded.
         drop(maintainer.serving.writes.propose(write, None).await);
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rq_health::links::{Cause, Traffic};
 use rq_security::Credentials;
-use rq_sql::{Column, ErrorKind, Origin, Outcome, Rows, SqlError, Statement, Value};
+use rq_sql::{Column, ErrorKind, Origin, Outcome, Rights, Rows, SqlError, Statement, Value};
 use rq_sqlite::{Budget, Settings};
 use rq_transport::fuzzing::Decoder;
 
@@ -47,7 +47,9 @@ fn before_authorization(bytes: &Bytes) -> Result<Bytes, String> {
 fn request(bytes: &Bytes) -> Result<Bytes, String> {
     let mut envelope = Envelope::decode(bytes.clone())?;
     let reencode = |kind, bytes| {
-        EncodedRequest { kind, bytes }.decode(LIMITS).map(|it| EncodedRequest::new(&it))
+        EncodedRequest { kind, bytes }
+            .decode(LIMITS, Rights::Unrestricted, false)
+            .map(|it| EncodedRequest::new(&it))
     };
     envelope.operation = match envelope.operation {
         RpcRequest::Execute(bytes) => reencode(RequestKind::Execute, bytes)?.into(),
@@ -102,6 +104,7 @@ fn requests() -> Vec<Bytes> {
     let read = Request {
         kind: RequestKind::Query,
         statements: statements(),
+        rights: Rights::Unrestricted,
         transaction: true,
         level: Level::Linearizable,
         freshness: Some(Duration::from_secs(1)),

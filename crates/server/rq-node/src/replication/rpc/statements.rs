@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
-use rq_sql::Statement;
+use rq_sql::{Rights, Statement};
 
 use super::{
     message::nanoseconds,
@@ -51,8 +51,16 @@ impl EncodedRequest {
         let timeout_ns = request.timeout.map(nanoseconds);
         let bytes = if kind == RequestKind::Execute {
             let unless_changed = request.unless_changed;
-            WriteMessage { statements, transaction, timeout_ns, session, unless_changed }
-                .encode_to_vec()
+            let is_restricted = request.rights.grants().is_some();
+            WriteMessage {
+                statements,
+                transaction,
+                timeout_ns,
+                session,
+                unless_changed,
+                is_restricted,
+            }
+            .encode_to_vec()
         } else {
             let message = ReadMessage {
                 statements,
@@ -71,15 +79,28 @@ impl EncodedRequest {
         Self { kind, bytes: bytes.into() }
     }
 
-    /// Decodes the request.
+    /// Decodes the request of a caller who has these `rights` here. A caller who `may_load` needs none
+    /// for a write, because a short script is loaded as one, unless the sender has restricted it.
     ///
     /// # Errors
     /// The bytes are malformed, or the request exceeds the limits.
-    pub(crate) fn decode(self, limits: RequestLimits) -> Result<Request, String> {
+    pub(crate) fn decode(
+        self,
+        limits: RequestLimits,
+        rights: Rights,
+        may_load: bool,
+    ) -> Result<Request, String> {
         let (statements, rest) = self.split(limits)?;
         if self.kind == RequestKind::Execute {
-            let WriteMessage { transaction, timeout_ns, session, unless_changed, .. } =
-                decode(rest)?;
+            let WriteMessage {
+                transaction,
+                timeout_ns,
+                session,
+                unless_changed,
+                is_restricted,
+                ..
+            } = decode(rest)?;
+            let rights = if may_load && !is_restricted { Rights::Unrestricted } else { rights };
             let (timeout, session) =
                 (timeout_ns.map(Duration::from_nanos), session.map(Into::into));
             return Ok(Request {
@@ -87,13 +108,14 @@ impl EncodedRequest {
                 timeout,
                 session,
                 unless_changed,
-                ..Request::execute(statements)
+                ..Request::execute(statements, rights)
             });
         }
         let message: ReadMessage = decode(rest)?;
         Ok(Request {
             kind: self.kind,
             statements,
+            rights,
             transaction: message.transaction,
             level: read_level(message.level)?,
             freshness: message.freshness_ns.map(Duration::from_nanos),
@@ -165,6 +187,8 @@ struct WriteMessage {
     session: Option<SessionMessage>,
     #[prost(fixed64, optional, tag = "15")]
     unless_changed: Option<u64>,
+    #[prost(bool, tag = "16")]
+    is_restricted: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -223,15 +247,24 @@ mod tests {
             transaction: true,
             timeout,
             min_index: Some(9),
-            ..Request::query(statements(), Level::Strong)
+            ..Request::query(statements(), Level::Strong, Rights::Unrestricted)
         };
         let requests = [
-            Request { transaction: true, timeout, ..Request::execute(statements()) },
+            Request {
+                transaction: true,
+                timeout,
+                ..Request::execute(statements(), Rights::Unrestricted)
+            },
             Request { kind: RequestKind::Unified, ..read.clone() },
             read,
         ];
         let runs = requests.map(|request| {
-            assert_eq!(EncodedRequest::new(&request).decode(limits(3, 3)).as_ref(), Ok(&request));
+            assert_eq!(
+                EncodedRequest::new(&request)
+                    .decode(limits(3, 3), Rights::Unrestricted, false)
+                    .as_ref(),
+                Ok(&request)
+            );
             RpcRequest::from(EncodedRequest::new(&request))
         });
         let found = RpcRequest::Bootstrap(BootstrapProposal {
@@ -266,7 +299,13 @@ mod tests {
 
     #[test]
     fn too_many_statements_or_parameters_are_rejected_before_decoding() {
-        let decode = |limits| EncodedRequest::new(&Request::execute(statements())).decode(limits);
+        let decode = |limits| {
+            EncodedRequest::new(&Request::execute(statements(), Rights::Unrestricted)).decode(
+                limits,
+                Rights::Unrestricted,
+                false,
+            )
+        };
         assert!(decode(limits(3, 3)).is_ok());
         assert_eq!(decode(limits(2, 3)), Err("more than 2 statements in one request".to_owned()));
         assert_eq!(decode(limits(3, 2)), Err("more than 2 parameters in one request".to_owned()));
@@ -277,8 +316,11 @@ mod tests {
         else {
             panic!("the envelope makes sense")
         };
-        let refused =
-            EncodedRequest { kind: RequestKind::Execute, bytes: statements }.decode(limits(1, 0));
+        let refused = EncodedRequest { kind: RequestKind::Execute, bytes: statements }.decode(
+            limits(1, 0),
+            Rights::Unrestricted,
+            false,
+        );
         assert_eq!(refused, Err("more than 1 statements in one request".to_owned()));
         assert!(Envelope::decode(bytes.slice(..7)).is_err());
     }

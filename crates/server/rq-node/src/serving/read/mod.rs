@@ -37,8 +37,9 @@ use std::{
 use rq_api::error::Code;
 use rq_sql::sqlite_messages::is_syntax_error;
 use rq_sql::{
-    Outcome, ResultSink, Statement,
+    Outcome, ResultSink, Rights, Statement,
     classify::{Kind, kind},
+    grants::TableGrants,
 };
 use rq_sqlite::{CancelFlag, Query, QueryEnd, QueryError, ReadOrWrite, Readers};
 use rq_storage::Execution;
@@ -117,7 +118,8 @@ impl Reads {
             Kind::Explain => sql.to_owned(),
             _ => format!("EXPLAIN {sql}"),
         };
-        let read = Request::query(vec![Statement::new(explained)], Level::None);
+        let read =
+            Request::query(vec![Statement::new(explained)], Level::None, Rights::Unrestricted);
         let message =
             self.collect(read).await?.into_iter().find_map(|result| match result.outcome {
                 Outcome::Error(error) => Some(error.message),
@@ -147,6 +149,21 @@ impl Reads {
         let readers = self.state.engine.readers.clone();
         let work = move || classify(&readers, &read, deadline).map(|are_all| (are_all, read));
         let task = self.admission.read(None, deadline, || work).await?;
+        task.await.map_err(|_| Error::ShuttingDown)?.map_err(read_error)
+    }
+
+    /// Checks statements on this node's current schema, on a thread that may block.
+    pub(crate) async fn check_grants(
+        &self,
+        statements: &[Statement],
+        grants: &Arc<TableGrants>,
+    ) -> Result<(), Error> {
+        let readers = self.state.engine.readers.clone();
+        let grants = Arc::clone(grants);
+        let texts: Vec<_> = statements.iter().map(|statement| statement.sql.clone()).collect();
+        let work = move || readers.check(&grants, None, texts.iter().map(String::as_str));
+
+        let task = self.admission.read(None, None, || work).await?;
         task.await.map_err(|_| Error::ShuttingDown)?.map_err(read_error)
     }
 
@@ -525,6 +542,7 @@ fn query<'a>(
 ) -> Query<'a> {
     Query {
         statements: &read.statements,
+        rights: &read.rights,
         transaction: read.transaction,
         deadline,
         cancel: Some(cancel.clone()),
@@ -534,7 +552,7 @@ fn query<'a>(
     }
 }
 
-fn read_error(error: QueryError) -> Error {
+pub(crate) fn read_error(error: QueryError) -> Error {
     match error {
         QueryError::NoConnectionInTime => Error::DeadlineExceeded,
         QueryError::Closed => Error::NotOpen,
@@ -544,6 +562,7 @@ fn read_error(error: QueryError) -> Error {
         }
         QueryError::Transaction(message) => Error::Request(Code::SqliteFailure, message),
         QueryError::TransactionEnded(message) => Error::Request(Code::TransactionMisuse, message),
+        QueryError::Refused(error) => Error::Request(error.kind.into(), error.message),
         QueryError::Local(fault) => Error::local(&fault),
     }
 }

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use rq_sql::{ResultSink, Statement};
+use rq_sql::{ResultSink, Rights, Statement};
 use rq_sqlite::{
     CancelFlag, QueryError, ReadLimits, RecordedStep, Snapshot, TransactionStep, Transcript,
 };
@@ -35,16 +35,17 @@ impl Reads {
         &self,
         transcript: Transcript,
         valid_at: Option<u64>,
+        rights: &Rights,
     ) -> Result<Option<Snapshot>, Error> {
         let readers = self.state.engine.readers.clone();
         let begin = move |limits: &ReadLimits| readers.snapshot(&transcript, valid_at, limits);
         // A revalidation runs any number of statements.
         if valid_at.is_none()
-            && let Some(snapshot) = self.run_here(&begin).await?
+            && let Some(snapshot) = self.run_here(rights, &begin).await?
         {
             return snapshot.map_err(read_error);
         }
-        self.run_blocking(Vec::new(), begin).await?.map_err(read_error)
+        self.run_blocking(Vec::new(), rights, begin).await?.map_err(read_error)
     }
 
     /// Runs a statement on a snapshot, or only `describes` it, and returns `sink`. A sink that
@@ -53,6 +54,7 @@ impl Reads {
         &self,
         snapshot: Arc<Snapshot>,
         step: TransactionStep,
+        rights: &Rights,
         describes: bool,
         mut sink: S,
         is_stream: bool,
@@ -61,7 +63,7 @@ impl Reads {
             let read = |limits: &ReadLimits| {
                 run_step(&snapshot, step.clone(), describes, &self.shapes, limits, &mut sink)
             };
-            if let Some(read) = self.run_here(read).await? {
+            if let Some(read) = self.run_here(rights, read).await? {
                 return Ok((sink, read.map_err(read_error)?));
             }
             sink.reset();
@@ -72,13 +74,14 @@ impl Reads {
             let read = run_step(&snapshot, step, describes, &shapes, limits, &mut sink);
             (sink, read)
         };
-        let (sink, read) = self.run_blocking(vec![text], read).await?;
+        let (sink, read) = self.run_blocking(vec![text], rights, read).await?;
         Ok((sink, read.map_err(read_error)?))
     }
 
     /// Runs `work` on this async worker; `None` if it must be repeated on a thread.
     async fn run_here<T>(
         &self,
+        rights: &Rights,
         work: impl FnOnce(&ReadLimits) -> Result<T, QueryError>,
     ) -> Result<Option<Result<T, QueryError>>, Error> {
         self.state.health.admit_read()?;
@@ -91,7 +94,12 @@ impl Reads {
             Execution::Inline => None,
         };
         let limits = ReadLimits {
-            deadline: self.deadline(&Request::query(Vec::new(), Level::Linearizable)),
+            rights: rights.clone(),
+            deadline: self.deadline(&Request::query(
+                Vec::new(),
+                Level::Linearizable,
+                Rights::Unrestricted,
+            )),
             cancel: CancelFlag::new(),
             step_allowance: Some(PERMIT_STEPS),
         };
@@ -106,17 +114,19 @@ impl Reads {
     async fn run_blocking<T: Send + 'static>(
         &self,
         statements: Vec<Statement>,
+        rights: &Rights,
         work: impl FnOnce(&ReadLimits) -> T + Send + 'static,
     ) -> Result<T, Error> {
         self.state.health.admit_read()?;
         self.state.progress.demand.record();
-        let read = Request::query(statements, Level::Linearizable);
+        let read = Request::query(statements, Level::Linearizable, rights.clone());
         let cancel = CancelFlag::new();
         let _cancel_on_drop = CancelOnDrop(cancel.clone());
         let deadline = self.deadline(&read);
         let begin = || {
             let listing = self.running.add(&read, &cancel);
-            let limits = ReadLimits { deadline, cancel, step_allowance: None };
+            let limits =
+                ReadLimits { rights: rights.clone(), deadline, cancel, step_allowance: None };
             move || {
                 let _listing = listing;
                 work(&limits)

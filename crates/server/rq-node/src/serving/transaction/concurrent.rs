@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use rq_sql::Rights;
 use rq_sqlite::{CancelFlag, DryRunError, Writer};
 use tokio::time::{Instant, sleep};
 
@@ -41,6 +42,7 @@ impl Transactions {
         self: &Arc<Self>,
         call: LeaderCall,
         ConcurrentCall { needs_confirmation, tag, wait }: ConcurrentCall,
+        rights: Rights,
         shape: Option<&Shape>,
     ) -> Result<Reply, SessionError> {
         let arrival = self.freshness.now();
@@ -70,12 +72,12 @@ impl Transactions {
             let (Some(transcript), Some(tag)) = (call.transcript, tag) else {
                 return Err(Error::internal("the commit lacks its transcript or tag").into());
             };
-            return self.commit_in_group(transcript, call.valid_at, tag).await;
+            return self.commit_in_group(transcript, call.valid_at, tag, rights).await;
         }
-        let mut outcome = self.advance_without_lock(&call, shape).await?;
+        let mut outcome = self.advance_without_lock(&call, &rights, shape).await?;
         if matches!(outcome, Ok(WriterOutcome::NeedsTurn | WriterOutcome::Unprepared)) {
             let _turn = self.wait_for_turn().await?;
-            outcome = self.advance_without_lock(&call, shape).await?;
+            outcome = self.advance_without_lock(&call, &rights, shape).await?;
             if matches!(outcome, Ok(WriterOutcome::Unprepared)) {
                 return self.reply_to(outcome).await;
             }
@@ -111,6 +113,7 @@ impl Transactions {
     async fn advance_without_lock(
         &self,
         call: &LeaderCall,
+        rights: &Rights,
         shape: Option<&Shape>,
     ) -> Result<Result<WriterOutcome, DryRunError>, Error> {
         if self.lock.is_held_outside_turns() {
@@ -119,7 +122,7 @@ impl Transactions {
         // A request with many short statements must not keep its async worker.
         tokio::task::coop::consume_budget().await;
         let interrupter = InterruptOnDrop(CancelFlag::new());
-        let context = self.writer_context(&interrupter);
+        let context = self.writer_context(&interrupter, rights);
         if let Some(outcome) = self.advance_short_call(call, shape, &context) {
             return Ok(outcome);
         }

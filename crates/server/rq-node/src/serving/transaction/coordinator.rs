@@ -4,7 +4,7 @@ mod precautions;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use rq_sql::{ErrorKind, Statement, access::Access, classify::begins_with};
+use rq_sql::{ErrorKind, Rights, Statement, access::Access, classify::begins_with};
 use rq_sqlite::{
     Counters, RecordedStep, SessionState, Snapshot, StepResult, TransactionStep, Transcript,
 };
@@ -46,8 +46,8 @@ pub struct Caller {
     pub route: Route,
     /// The level of reads outside a transaction. The snapshot of a transaction is linearizable unless this is none.
     pub level: Level,
-    /// Whether the user has the permission to write.
-    pub may_write: bool,
+    /// What the statements may do.
+    pub rights: SessionRights,
     /// Whether a transaction that begins now releases the write lock after every statement, so that a person can take
     /// their time. Such a transaction reports no rowids, because they may change until it commits.
     pub releases_lock: bool,
@@ -55,6 +55,28 @@ pub struct Caller {
     pub holds_lock: bool,
     /// How a transaction begins, for clients that cannot choose their BEGIN statement.
     pub begin: BeginOption,
+}
+
+/// What the statements of a session may do, by the users of its node.
+#[derive(Clone, Debug)]
+pub struct SessionRights {
+    /// The rights of the statements that only read.
+    pub reads: Rights,
+    /// The rights of writes; `None` if the user may not write.
+    pub writes: Option<Rights>,
+}
+
+impl SessionRights {
+    /// The rights to run any statement.
+    pub const UNRESTRICTED: Self =
+        Self { reads: Rights::Unrestricted, writes: Some(Rights::Unrestricted) };
+}
+
+impl Caller {
+    /// Whether the user may write at all.
+    pub fn may_write(&self) -> bool {
+        self.rights.writes.is_some()
+    }
 }
 
 /// A client's choice for all its transactions that may write.
@@ -176,7 +198,7 @@ impl Coordinator {
             Begin::Deferred => caller.begin != BeginOption::AsWritten,
             Begin::ReadOnly | Begin::Savepoint => false,
         };
-        intends_to_write && caller.may_write && !self.is_concurrent
+        intends_to_write && caller.may_write() && !self.is_concurrent
     }
 
     /// Rolls back, and waits for the release of reserved IDs, so that the next insert leaves no gap.
@@ -527,8 +549,16 @@ impl Coordinator {
             let snapshot = self.snapshot(caller).await?;
             let reads = &self.transactions.reads;
             let read;
-            (output, read) =
-                reads.read_snapshot(snapshot, step.clone(), describes, output, is_stream).await?;
+            (output, read) = reads
+                .read_snapshot(
+                    snapshot,
+                    step.clone(),
+                    &caller.rights.reads,
+                    describes,
+                    output,
+                    is_stream,
+                )
+                .await?;
             match read {
                 SnapshotRead::Ran(step) => self.record(step),
                 SnapshotRead::Described => {}
@@ -555,7 +585,7 @@ impl Coordinator {
             || (self.is_concurrent && matches!(self.begin, Begin::Immediate | Begin::Concurrent))
         {
             let timeout = caller.route.timeout;
-            let barrier = Request::query(Vec::new(), Level::Linearizable);
+            let barrier = Request::query(Vec::new(), Level::Linearizable, Rights::Unrestricted);
             let barrier = Request { linearizable_timeout: timeout, ..barrier };
             // These two are the ways in which a client checks the outcome of a running write.
             let policy = if caller.level == Level::Strong || self.begin == Begin::Immediate {
@@ -566,7 +596,8 @@ impl Coordinator {
             reads.locate(&barrier, timeout, policy).await?;
             is_fresh = true;
         }
-        let snapshot = reads.snapshot(self.transcript.clone(), self.valid_at).await?;
+        let snapshot =
+            reads.snapshot(self.transcript.clone(), self.valid_at, &caller.rights.reads).await?;
         let snapshot = Arc::new(snapshot.ok_or_else(error::conflict)?);
         self.valid_at = Some(snapshot.index());
         self.has_fresh_snapshot |= is_fresh;

@@ -94,6 +94,15 @@ pub(super) fn conflict() -> SessionError {
     SessionError::Aborted(with_code(SQLITE_BUSY_SNAPSHOT, message.to_owned()))
 }
 
+/// The error for a transaction one of whose earlier statements is now refused for this reason.
+pub(super) fn no_longer_allowed(reason: &str) -> SessionError {
+    let message = format!(
+        "database is locked: the schema or the grants do not allow an earlier statement of this \
+         transaction now, so it was rolled back ({reason})"
+    );
+    SessionError::Aborted(with_code(SQLITE_BUSY_SNAPSHOT, message))
+}
+
 /// The error for a revalidation that failed only because a generated rowid changed.
 pub(super) fn rowid_changed() -> SessionError {
     let message = "database is locked: while this transaction was paused, another write changed the rowid that one of \

@@ -6,18 +6,20 @@
 use std::sync::Arc;
 
 use rq_history::{Origin, WriteId};
+use rq_sql::Rights;
 use rq_sqlite::{
     Counters, DryRunError, EntryTransaction, GroupVerdict, Transcript, Writer, versioned_extensions,
 };
 use tokio::sync::oneshot;
 
 use super::{
-    Transactions, concurrent::STEPS_MAX, error::SessionError, protocol::Reply, turns::Waiter,
+    Transactions, concurrent::STEPS_MAX, error::SessionError, grants::check_transcript,
+    protocol::Reply, turns::Waiter,
 };
 use crate::{
     ClientScope, Error,
     base::command::{size, tag::Tag},
-    serving::write::{batcher::GroupMember, disk_admission::SpaceUse},
+    serving::write::{disk_admission::SpaceUse, proposal::GroupMember},
 };
 
 /// The most commits and statements in one turn.
@@ -34,6 +36,7 @@ pub(super) struct WaitingCommit {
     draw_order: u64,
     pub(super) bytes: usize,
     tag: Tag,
+    rights: Rights,
     origin: Origin,
     response: oneshot::Sender<Result<CommitOutcome, SessionError>>,
 }
@@ -62,6 +65,7 @@ impl Transactions {
         transcript: Transcript,
         valid_at: Option<u64>,
         tag: Tag,
+        rights: Rights,
     ) -> Result<Reply, SessionError> {
         let scope = ClientScope::current();
         let (response, outcome) = oneshot::channel();
@@ -72,6 +76,7 @@ impl Transactions {
             transcript,
             valid_at,
             tag,
+            rights,
             response,
         };
         match self.wait_in_queue(Waiter::Commit(Box::new(commit)), outcome).await?? {
@@ -99,7 +104,16 @@ impl Transactions {
         let rules = self.replication.consensus.rules();
         let disk = self.writes.space.allowance(false);
         let settings = self.stamper.settings(&disk);
+        let readers = self.state.engine.readers.clone();
         let validate = move |writer: &mut Writer| {
+            // Under the write lock, such a transaction gets the reason for its refusal.
+            let is_refused = |(_, commit): &mut (u64, WaitingCommit)| {
+                check_transcript(&readers, &commit.rights, &commit.transcript).is_err()
+            };
+            for (_, commit) in commits.extract_if(.., is_refused) {
+                commit.respond(Ok(CommitOutcome::Alone));
+            }
+
             writer.limit_trials(disk.space);
             let transcripts =
                 commits.iter_mut().map(|(_, commit)| (&mut commit.transcript, commit.valid_at));

@@ -5,11 +5,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_security::Credentials;
-use rq_sql::{ErrorKind, Outcome};
+use rq_security::{Access, Credentials};
+use rq_sql::{ErrorKind, Outcome, Rights};
 use rq_sqlite::{
-    CancelFlag, Conflict, ConflictKind, DryRunError, EntryTransaction, LocalKind, StepResult,
-    Writer, versioned_extensions,
+    CancelFlag, Conflict, ConflictKind, DryRunError, EntryTransaction, LocalKind, Readers,
+    StepResult, Writer, versioned_extensions,
 };
 
 use rq_storage::Execution;
@@ -18,6 +18,7 @@ use super::{
     Transactions,
     concurrent::COST_MAX,
     error::{self, SessionError, StatementError},
+    grants::{check_action, check_transcript},
     lock::{AbortReason, Claimant, LockUseGuard, WriteLock},
     protocol::{Action, DryRunPosition, LeaderCall, Reply, Stamp},
     short_calls,
@@ -61,6 +62,8 @@ pub(super) enum WriterOutcome {
 pub(super) struct WriterContext {
     pub(super) lock: Arc<WriteLock>,
     cancel: CancelFlag,
+    rights: Rights,
+    readers: Readers,
     /// The rules of the next entry.
     rules: u32,
     /// A transaction that has been revalidated for this long in total is aborted instead of revalidated again.
@@ -78,6 +81,7 @@ impl Transactions {
         call: LeaderCall,
         credentials: Option<&Credentials>,
     ) -> Result<Reply, SessionError> {
+        let rights = self.base.authorize(credentials, Access::READ_WRITE, "Request").await?;
         let _unsettled =
             (call.action == Action::Commit).then(|| self.writes.admission.unsettled.add());
         self.writes.wait_for_handover(None).await;
@@ -98,10 +102,10 @@ impl Transactions {
         let attempt = AttemptedStatements::of(&call);
         let reply = match call.concurrent {
             Some(concurrent) => {
-                Box::pin(self.serve_concurrent(call, concurrent, shapes.first().map(Arc::as_ref)))
-                    .await
+                let shape = shapes.first().map(Arc::as_ref);
+                Box::pin(self.serve_concurrent(call, concurrent, rights, shape)).await
             }
-            None => self.serve_locking(call, credentials, shapes.first()).await,
+            None => self.serve_locking(call, credentials, &rights, shapes.first()).await,
         };
         if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
             self.writes.count(&shapes, std::slice::from_ref(result));
@@ -134,6 +138,7 @@ impl Transactions {
         &self,
         call: LeaderCall,
         credentials: Option<&Credentials>,
+        rights: &Rights,
         shape: Option<&Arc<Shape>>,
     ) -> Result<Reply, SessionError> {
         let LeaderCall { id, releases_lock, .. } = call;
@@ -151,7 +156,7 @@ impl Transactions {
         // The first directory may have been created while this call waited for the lock.
         self.writes.kind.check_accepts_sql().inspect_err(|_| self.lock.release(id))?;
         let interrupter = self.writer_use.begin(id, user, shape.cloned());
-        let reply = self.run(call, shape.map(Arc::as_ref), interrupter).await;
+        let reply = self.run(call, rights, shape.map(Arc::as_ref), interrupter).await;
         let keeps_lock = match &reply {
             Ok(Reply::SendTranscript | Reply::TakeLock | Reply::Rebased(_)) => true,
             Ok(Reply::Done(..)) | Err(SessionError::Statement(_)) => !releases_lock,
@@ -230,7 +235,7 @@ impl Transactions {
     }
 
     pub(super) async fn confirm_leadership(&self) -> Result<(), Error> {
-        let barrier = Request::query(Vec::new(), Level::Linearizable);
+        let barrier = Request::query(Vec::new(), Level::Linearizable, Rights::Unrestricted);
         let barrier = Request { linearizable_timeout: ROUND_TIMEOUT, ..barrier };
         let proof = self.reads.locate(&barrier, ROUND_TIMEOUT, LongEntryPolicy::Wait);
         let confirmed = self.freshness.confirm_by(proof).await;
@@ -273,12 +278,13 @@ impl Transactions {
     async fn run(
         &self,
         call: LeaderCall,
+        rights: &Rights,
         shape: Option<&Shape>,
         interrupter: InterruptOnDrop,
     ) -> Result<Reply, SessionError> {
         // A request with thousands of short statements must not keep its async worker.
         tokio::task::coop::consume_budget().await;
-        let context = self.writer_context(&interrupter);
+        let context = self.writer_context(&interrupter, rights);
         let (id, start) = (call.id, tokio::time::Instant::now());
         let advance = if let Some(advance) = self.advance_here(&call, shape, &context) {
             advance
@@ -309,10 +315,16 @@ impl Transactions {
         self.reply_to(advance).await
     }
 
-    pub(super) fn writer_context(&self, interrupter: &InterruptOnDrop) -> WriterContext {
+    pub(super) fn writer_context(
+        &self,
+        interrupter: &InterruptOnDrop,
+        rights: &Rights,
+    ) -> WriterContext {
         WriterContext {
             lock: Arc::clone(&self.lock),
             cancel: interrupter.0.clone(),
+            rights: rights.clone(),
+            readers: self.state.engine.readers.clone(),
             rules: self.replication.consensus.rules(),
             revalidation_max: self.base.options.transactions.lock_hold,
             space: Arc::clone(&self.writes.space),
@@ -435,35 +447,25 @@ impl Transactions {
 /// Opens the dry run of a call if necessary, and executes the call's action.
 pub(super) fn advance(
     writer: &mut Writer,
-    call: LeaderCall,
+    mut call: LeaderCall,
     context: &WriterContext,
 ) -> Result<WriterOutcome, DryRunError> {
-    let WriterContext {
-        lock, cancel, rules, revalidation_max, writer_use, stamper, metrics, ..
-    } = context;
-    if writer.dry_run().is_none_or(|open| open.fingerprint() != call.fingerprint) {
-        if !writer.can_dry_run(*rules, versioned_extensions()) {
-            return Ok(WriterOutcome::Unprepared);
-        }
-        let Some(transcript) = call.transcript else {
-            return Ok(WriterOutcome::Reply(Reply::SendTranscript));
-        };
-        if !call.holds_lock && writer_use.revalidation_time(call.id) >= *revalidation_max {
-            let error = error::revalidated_too_long(*revalidation_max);
-            return Ok(WriterOutcome::Error(error));
-        }
-        let revalidates = call.valid_at.is_some_and(|index| index != writer.base());
-        metrics.transactions.revalidations.add(revalidates.into());
-        // The commit of a concurrent transaction is validated again, with the current free space.
-        let disk = context.space.allowance(call.concurrent.is_some());
-        let settings = stamper.settings(&disk);
-        writer.limit_trials(disk.space);
-        let start = Instant::now();
-        writer.begin_dry_run(transcript, call.valid_at, settings, cancel)?;
-        if call.concurrent.is_none() {
-            writer_use.add_revalidation(call.id, start.elapsed());
-        }
+    let WriterContext { lock, cancel, rights, readers, writer_use, stamper, .. } = context;
+
+    // If the user's grants have changed, the earlier statements must be checked again.
+    if writer_use.have_rights_changed(rights) && rights.grants().is_some() {
+        writer.end_dry_run().map_err(DryRunError::Local)?;
     }
+    if writer.dry_run().is_none_or(|open| open.fingerprint() != call.fingerprint)
+        && let Some(outcome) = begin_dry_run(writer, &mut call, context)?
+    {
+        return Ok(outcome);
+    }
+    let session = writer.dry_run().ok_or(DryRunError::Closed)?.session;
+    if let Err(error) = check_action(readers, rights, session, &call.action) {
+        return Ok(WriterOutcome::Error(error));
+    }
+
     let mut stamp = None;
     let result = match call.action {
         Action::Run(mut step) => {
@@ -494,6 +496,42 @@ pub(super) fn advance(
         return Err(DryRunError::Yielded);
     }
     Ok(WriterOutcome::Reply(Reply::Done(DryRunPosition { stamp, ..position(writer) }, result)))
+}
+
+/// Runs the transcript of a call. Returns the outcome of the call if that is not possible.
+fn begin_dry_run(
+    writer: &mut Writer,
+    call: &mut LeaderCall,
+    context: &WriterContext,
+) -> Result<Option<WriterOutcome>, DryRunError> {
+    let WriterContext { cancel, rules, revalidation_max, writer_use, stamper, metrics, .. } =
+        context;
+    if !writer.can_dry_run(*rules, versioned_extensions()) {
+        return Ok(Some(WriterOutcome::Unprepared));
+    }
+    let Some(transcript) = call.transcript.take() else {
+        return Ok(Some(WriterOutcome::Reply(Reply::SendTranscript)));
+    };
+    if !call.holds_lock && writer_use.revalidation_time(call.id) >= *revalidation_max {
+        return Ok(Some(WriterOutcome::Error(error::revalidated_too_long(*revalidation_max))));
+    }
+    if let Err(error) = check_transcript(&context.readers, &context.rights, &transcript) {
+        return Ok(Some(WriterOutcome::Error(error)));
+    }
+
+    let revalidates = call.valid_at.is_some_and(|index| index != writer.base());
+    metrics.transactions.revalidations.add(revalidates.into());
+    // The commit of a concurrent transaction is validated again, with the current free space.
+    let disk = context.space.allowance(call.concurrent.is_some());
+    let settings = stamper.settings(&disk);
+    writer.limit_trials(disk.space);
+
+    let start = Instant::now();
+    writer.begin_dry_run(transcript, call.valid_at, settings, cancel)?;
+    if call.concurrent.is_none() {
+        writer_use.add_revalidation(call.id, start.elapsed());
+    }
+    Ok(None)
 }
 
 fn position(writer: &Writer) -> DryRunPosition {

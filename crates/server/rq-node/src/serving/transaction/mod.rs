@@ -25,6 +25,7 @@ pub(crate) mod contention;
 pub(crate) mod coordinator;
 pub(crate) mod error;
 pub(crate) mod freshness;
+mod grants;
 mod group;
 pub(crate) mod held_lock;
 mod leader;

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use rq_sql::Rights;
 use rq_sqlite::CancelFlag;
 use rq_sync::lock;
 use tokio::time::Instant;
@@ -30,6 +31,8 @@ pub(crate) struct WriterUse {
     latest: Mutex<Option<WriterCall>>,
     /// The total time for which each transaction was revalidated, least recent first.
     revalidations: Mutex<VecDeque<(u64, Duration)>>,
+    /// The rights of the last call that has reached the writer.
+    rights: Mutex<Option<Rights>>,
 }
 
 /// A call that uses the writer, or has used it.
@@ -101,6 +104,11 @@ impl WriterUse {
         if let Some(call) = lock(&self.latest).take_if(|it| it.transaction == id) {
             call.cancel.cancel();
         }
+    }
+
+    /// Records the rights of a call that has the writer, and returns whether the previous call had others.
+    pub(super) fn have_rights_changed(&self, rights: &Rights) -> bool {
+        lock(&self.rights).replace(rights.clone()).as_ref() != Some(rights)
     }
 
     /// The total time for which this transaction has been revalidated.

@@ -12,7 +12,7 @@
 //! 2. The batcher's task takes the first queued request, waits for a free slot in the pipeline and
 //!    for an applier that lags (`long_entry`), then takes
 //!    whatever else is queued up to [`BATCH_REQUESTS_MAX`] and [`BATCH_BYTES_MAX`]. It drops requests
-//!    whose deadline has passed, stamps the rest and proposes the entry.
+//!    whose deadline has passed or whose grants do not suffice (`grants`), stamps the rest and proposes the entry.
 //! 3. When the entry is applied, each request gets its own result (`in_flight`).
 //!
 //! Some requests get an entry of their own: maintenance, requests that contain the word ROLLBACK, and those
@@ -38,7 +38,7 @@ use std::{
 };
 
 use rq_history::{Origin, WriteId};
-use rq_sqlite::{EntryRequest, EntryTransaction, Maintenance, MountState, Zone};
+use rq_sqlite::{EntryRequest, Maintenance, MountState, Readers, Zone};
 use rq_sync::lock;
 use tokio::{
     sync::{Notify, Semaphore, mpsc, oneshot},
@@ -63,6 +63,7 @@ use crate::{
         disk_admission::ClusterSpace,
         disruptive::{DisruptionRecorder, DisruptiveStatements, mentions_rollback},
         gate::WriteGate,
+        grants::{GrantCheck, SchemaChanges, SchemaUse},
         holds::Holds,
         in_flight::{
             InFlight, LEASE_TIMEOUT, LeadershipWatch, PendingEntry, ProposalOutcome, Waiter,
@@ -70,6 +71,7 @@ use crate::{
         },
         long_entry,
         pipeline::{Pipeline, Slot},
+        proposal::{GroupMember, Proposal, WriteItem},
         revoked::RevokedAttempts,
     },
 };
@@ -95,85 +97,6 @@ pub(crate) struct Batcher {
     gate: Arc<dyn WriteGate>,
 }
 
-/// A queued write, not yet part of an entry.
-struct Proposal {
-    item: WriteItem,
-    origin: Option<Origin>,
-    bytes: usize,
-    since: Instant,
-    /// The request must not be proposed after this time.
-    deadline: Option<Instant>,
-    /// Whether the proposal needs an entry of its own.
-    is_exclusive: bool,
-    claim: Claim,
-    waiter: Waiter,
-}
-
-/// A concurrent transaction that is validated for the entry of its group.
-pub(crate) struct GroupMember {
-    pub(crate) transaction: EntryTransaction,
-    pub(crate) tag: Tag,
-    pub(crate) origin: Origin,
-}
-
-enum WriteItem {
-    Request(EntryRequest, Option<Tag>, WriteTurn),
-    /// A request that its first entry has deferred. In an entry of its own it has the whole budget.
-    Deferred(EntryRequest, Option<Tag>, WriteTurn),
-    /// A request that passes holds, and is refused if its change mark is no longer current.
-    Conditional(EntryRequest, Option<Tag>, u64),
-    Maintenance(Maintenance, Option<Tag>),
-    /// A step of a database replacement. The step is refused if it carries a change mark that is no longer current; see
-    /// [`Batcher::change_mark`].
-    Step(ReplacementStep, Option<u64>),
-    /// An entry proposed by the transaction that holds the write lock.
-    Locked(Work),
-    /// Like `Locked`, for transactions whose tags have the same term.
-    Group(Vec<GroupMember>),
-    /// A change of the registry of mounts, which changes no data. The tag binds it to a term.
-    Mounts(MountState, Tag),
-    /// See [`Work::ForgetHistory`].
-    ForgetHistory(i64),
-    /// See [`Work::Zone`].
-    Zone(Zone),
-}
-
-impl WriteItem {
-    /// The client to which the history attributes the item. Entries that only prepare a write have none.
-    fn scope(&self) -> ClientScope {
-        match self {
-            Self::Step(step, _) if !matches!(step.part, Part::Commit { .. }) => {
-                ClientScope::default()
-            }
-            Self::Locked(Work::Batch(_))
-            | Self::ForgetHistory(_)
-            | Self::Mounts(..)
-            | Self::Zone(_) => ClientScope::default(),
-            _ => ClientScope::current(),
-        }
-    }
-
-    fn turn(&self) -> WriteTurn {
-        match self {
-            Self::Request(.., turn) | Self::Deferred(.., turn) => turn.clone(),
-            _ => WriteTurn::default(),
-        }
-    }
-
-    fn tag(&self) -> Option<Tag> {
-        match self {
-            Self::Request(_, tag, _)
-            | Self::Deferred(_, tag, _)
-            | Self::Conditional(_, tag, _)
-            | Self::Maintenance(_, tag) => *tag,
-            Self::Mounts(_, tag) => Some(*tag),
-            // All tags are checked again when the entry is appended.
-            Self::Group(members) => members.first().map(|member| member.tag),
-            Self::Step(..) | Self::ForgetHistory(_) | Self::Zone(_) | Self::Locked(_) => None,
-        }
-    }
-}
-
 impl Batcher {
     /// Starts the batcher's task.
     pub(crate) fn start(
@@ -194,7 +117,14 @@ impl Batcher {
         let count = Arc::new(AtomicU64::new(RandomState::new().hash_one(0_u8)));
         let write_count = WriteCount { count, consensus: consensus.clone() };
         let revoked = Arc::default();
+        let grant_check = GrantCheck {
+            readers: space.state.engine.readers.clone(),
+            execution: stamper.environment().execution,
+            changes: SchemaChanges::default(),
+            settled: None,
+        };
         let task = BatchLoop {
+            grant_check,
             revoked: Arc::clone(&revoked),
             write_count: write_count.clone(),
             waiting,
@@ -285,7 +215,14 @@ impl Batcher {
             Part::Bytes { bytes, .. } => bytes.len(),
             _ => BACKLOG_UNIT_BYTES,
         };
-        self.submit(WriteItem::Step(step, unless_changed), bytes, None).await
+        let is_commit = matches!(step.part, Part::Commit { .. });
+        let proposed = self.submit(WriteItem::Step(step, unless_changed), bytes, None).await?;
+
+        if is_commit && proposed.outcome.error.is_none() {
+            let signature = ClientScope::current().signature();
+            tracing::info!(component = "store", "a load has replaced the database{signature}");
+        }
+        Ok(proposed)
     }
 
     /// Proposes an entry of about `bytes` for the transaction that holds the write lock, and waits for its outcome.
@@ -422,8 +359,18 @@ impl Batcher {
         let claimed = claim.0.clone();
         let scope = item.scope();
         let origin = scope.origin().cloned();
-        let proposal =
-            Proposal { item, origin, bytes, since, deadline, is_exclusive, claim: claimed, waiter };
+        let may_change_schema = item.may_change_schema();
+        let proposal = Proposal {
+            item,
+            origin,
+            bytes,
+            since,
+            deadline,
+            is_exclusive,
+            may_change_schema,
+            claim: claimed,
+            waiter,
+        };
         // The request is counted before it is queued: the task may take it out at once, and the count must not fall
         // below zero.
         self.pipeline.request_queued();
@@ -456,6 +403,7 @@ impl Batcher {
 }
 
 struct BatchLoop {
+    grant_check: GrantCheck,
     write_count: WriteCount,
     waiting: mpsc::UnboundedReceiver<Proposal>,
     consensus: Consensus,
@@ -468,6 +416,18 @@ struct BatchLoop {
     revoked: Arc<tokio::sync::Mutex<RevokedAttempts>>,
     /// Notified when this node has lost leadership.
     leadership_loss: Arc<Notify>,
+}
+
+/// An entry that is not stamped yet.
+struct EntryDraft {
+    work: Work,
+    bytes: u64,
+    /// One element per request.
+    tags: Vec<Option<Tag>>,
+    origins: Vec<Origin>,
+    /// One element per request, except that a group has one waiter.
+    waiters: Vec<Waiter>,
+    schema_use: SchemaUse,
 }
 
 impl BatchLoop {
@@ -489,8 +449,38 @@ impl BatchLoop {
             long_entry::wait_for_applier(&self.space.state.health, &self.space.replication).await;
             let batch = self.collect(first, &mut next);
             self.pipeline.requests_taken(batch.len());
-            self.send(batch, slot).await;
+            let (batch, schema_use) = self.check_grants(batch).await;
+            self.send(batch, schema_use, slot).await;
         }
+    }
+
+    /// Refuses the writes that their grants do not allow, and returns the other proposals.
+    async fn check_grants(&mut self, batch: Vec<Proposal>) -> (Vec<Proposal>, SchemaUse) {
+        if batch.iter().any(|proposal| proposal.may_change_schema) {
+            return (batch, SchemaUse::MayChange);
+        }
+        if !batch.iter().any(Proposal::is_restricted) {
+            return (batch, SchemaUse::Independent);
+        }
+
+        let mark = self.grant_check.settle(&self.consensus, &self.revoked).await;
+        let schema_use =
+            mark.as_ref().map_or(SchemaUse::Independent, |it| SchemaUse::CheckedAt(*it));
+        let checks = move |readers: &Readers| {
+            let mut allowed = Vec::with_capacity(batch.len());
+            for proposal in batch {
+                let verdict = match &mark {
+                    Err(error) if proposal.is_restricted() => Err(error.clone()),
+                    _ => proposal.check_grants(readers),
+                };
+                match verdict {
+                    Ok(()) => allowed.push(proposal),
+                    Err(error) => proposal.refuse(error),
+                }
+            }
+            allowed
+        };
+        (self.grant_check.run(checks).await.unwrap_or_default(), schema_use)
     }
 
     /// Waits for a slot in the pipeline; `None` if this node has lost leadership.
@@ -511,11 +501,9 @@ impl BatchLoop {
     fn refuse(&mut self, first: Proposal, next: &mut Option<Proposal>) {
         let rest = next.take().into_iter();
         let waiting = std::iter::from_fn(|| self.waiting.try_recv().ok());
-        for Proposal { claim, waiter, .. } in std::iter::once(first).chain(rest).chain(waiting) {
+        for proposal in std::iter::once(first).chain(rest).chain(waiting) {
             self.pipeline.requests_taken(1);
-            if claim.take() {
-                waiter.respond(Err(Error::LeaderNotFound));
-            }
+            proposal.refuse(Error::LeaderNotFound);
         }
     }
 
@@ -523,11 +511,18 @@ impl BatchLoop {
     fn collect(&mut self, first: Proposal, next: &mut Option<Proposal>) -> Vec<Proposal> {
         let mut bytes = first.bytes;
         let is_exclusive = self.needs_own_entry(&first);
+        let mut has_schema_change = first.may_change_schema;
+        let mut has_restricted = first.is_restricted();
         let mut batch = vec![first];
         let max_requests = lock(&self.disruptive).next_batch_limit(BATCH_REQUESTS_MAX);
         while !is_exclusive && batch.len() < max_requests && bytes < BATCH_BYTES_MAX {
             let Ok(proposal) = self.waiting.try_recv() else { break };
-            if bytes + proposal.bytes > BATCH_BYTES_MAX || self.needs_own_entry(&proposal) {
+            has_schema_change |= proposal.may_change_schema;
+            has_restricted |= proposal.is_restricted();
+            if bytes + proposal.bytes > BATCH_BYTES_MAX
+                || self.needs_own_entry(&proposal)
+                || (has_schema_change && has_restricted)
+            {
                 *next = Some(proposal);
                 break;
             }
@@ -544,7 +539,7 @@ impl BatchLoop {
     }
 
     /// Builds an entry from the requests that were neither cancelled nor revoked, and proposes it.
-    async fn send(&self, batch: Vec<Proposal>, slot: Slot) {
+    async fn send(&self, batch: Vec<Proposal>, schema_use: SchemaUse, slot: Slot) {
         let now = Instant::now();
         let bytes = batch.iter().map(|proposal| proposal.bytes as u64).sum();
         let mut requests = Vec::with_capacity(batch.len());
@@ -608,21 +603,14 @@ impl BatchLoop {
         drop(revoked);
         if !waiters.is_empty() {
             let work = work.unwrap_or(Work::Batch(requests));
-            self.propose(work, bytes, &tags, origins, waiters, slot).await;
+            self.propose(EntryDraft { work, bytes, tags, origins, waiters, schema_use }, slot)
+                .await;
         }
     }
 
-    /// Stamps an entry, and proposes it if the log has space. `tags` has one element per request,
-    /// and so has `waiters`, except that a group has one waiter.
-    async fn propose(
-        &self,
-        work: Work,
-        bytes: u64,
-        tags: &[Option<Tag>],
-        origins: Vec<Origin>,
-        waiters: Vec<Waiter>,
-        slot: Slot,
-    ) {
+    /// Stamps an entry, and proposes it if the log has space.
+    async fn propose(&self, draft: EntryDraft, slot: Slot) {
+        let EntryDraft { work, bytes, tags, origins, waiters, schema_use } = draft;
         let writes = match &work {
             Work::Replace(step) => matches!(step.part, Part::Commit { .. }),
             Work::ForgetHistory(_) | Work::Mounts(_) | Work::Zone(_) => false,
@@ -669,6 +657,8 @@ impl BatchLoop {
         let entry = PendingEntry {
             payload,
             tags: tagged,
+            schema_use,
+            schema_changes: self.grant_check.changes.clone(),
             revoked: Arc::clone(&self.revoked),
             waiters,
             recorder,

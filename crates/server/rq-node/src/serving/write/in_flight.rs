@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use rq_sql::{Rights, grants::TableGrants};
 use rq_sqlite::{Applied, EntryRequest, RequestOutcome};
 use rq_sync::lock;
 use tokio::{
@@ -15,6 +16,7 @@ use tokio::{
     time::Instant,
 };
 
+use super::grants::{SchemaChanges, SchemaUse};
 use crate::{
     Error,
     base::{
@@ -66,11 +68,22 @@ struct HeldByWrite {
     demand: Demand,
     _turn: Option<Turn>,
     _unsettled: UnsettledWrite,
+    rights: Rights,
 }
 
 impl WriteTurn {
-    pub(super) fn new(demand: Demand, turn: Option<Turn>, unsettled: UnsettledWrite) -> Self {
-        Self(Some(Arc::new(HeldByWrite { demand, _turn: turn, _unsettled: unsettled })))
+    pub(super) fn new(
+        demand: Demand,
+        turn: Option<Turn>,
+        unsettled: UnsettledWrite,
+        rights: Rights,
+    ) -> Self {
+        Self(Some(Arc::new(HeldByWrite { demand, _turn: turn, _unsettled: unsettled, rights })))
+    }
+
+    /// The grants against which the write must be checked, if it must.
+    pub(super) fn grants(&self) -> Option<&Arc<TableGrants>> {
+        self.0.as_ref()?.rights.grants()
     }
 
     /// The shapes of the write's statements.
@@ -119,6 +132,8 @@ pub(super) struct PendingEntry {
     /// The tags of the entry's requests, which all have the same term.
     pub(super) tags: Vec<Tag>,
     pub(super) revoked: Arc<tokio::sync::Mutex<RevokedAttempts>>,
+    pub(super) schema_use: SchemaUse,
+    pub(super) schema_changes: SchemaChanges,
     pub(super) waiters: Arc<Waiters>,
     pub(super) recorder: DisruptionRecorder,
     /// Incremented each time the entry is proposed, if it writes to the database.
@@ -144,12 +159,14 @@ impl PendingEntry {
 
     /// Passes the entry to Raft. `slot` is released when the entry is committed or rejected.
     ///
-    /// If one of the entry's requests was revoked since the entry was built, all fail as not done, and the result is
-    /// `None`.
+    /// If one of the entry's requests was revoked since the entry was built, or was checked on a schema that may
+    /// have changed since, all fail as not done, and the result is `None`.
     async fn propose(&self, consensus: &Consensus, slot: Option<Slot>) -> Option<AppendAttempt> {
         // Held until Raft has queued the entry, so that it precedes the barrier of any later revocation.
         let revoked = self.revoked.lock().await;
-        if self.tags.iter().any(|tag| revoked.contains(tag)) {
+        if self.tags.iter().any(|tag| revoked.contains(tag))
+            || !self.schema_changes.admit(self.schema_use)
+        {
             self.respond(Err(Error::LeaderNotFound));
             return None;
         }
@@ -167,7 +184,10 @@ impl PendingEntry {
                 slot.committed(if is_alone { Duration::ZERO } else { latency });
             }
         };
-        let term = self.tags.first().map(|tag| tag.term);
+        let term = match self.schema_use {
+            SchemaUse::CheckedAt(mark) => Some(mark.term),
+            _ => self.tags.first().map(|tag| tag.term),
+        };
         let result = consensus.propose(self.payload.clone(), term, on_commit).await;
         Some(AppendAttempt { result, committed_at })
     }

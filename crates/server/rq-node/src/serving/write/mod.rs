@@ -3,7 +3,8 @@
 //! A write is refused before anything is proposed if the node is stopping, or if there is
 //! too little disk space (`disk_admission`). A request that is exactly one VACUUM, ANALYZE, REINDEX or `PRAGMA optimize` becomes
 //! maintenance. VACUUM cannot run in the transaction of an entry, so a request that has it among other statements
-//! becomes several entries (`parts`). Everything else goes to the batcher unchanged.
+//! becomes several entries (`parts`). Everything else goes to the batcher unchanged, which checks the
+//! writes of restricted users (`grants`).
 
 pub(crate) mod batcher;
 mod claim;
@@ -11,12 +12,14 @@ pub(crate) mod damage;
 pub(crate) mod disk_admission;
 mod disruptive;
 pub(crate) mod gate;
+mod grants;
 pub(crate) mod holds;
 pub(crate) mod in_flight;
 mod long_entry;
 mod lost;
 pub(crate) mod parts;
 mod pipeline;
+pub(crate) mod proposal;
 mod revoked;
 
 use std::{
@@ -90,8 +93,8 @@ impl Writes {
         request: Request,
         tag: Option<Tag>,
     ) -> Result<ProposalOutcome, Error> {
-        let Request { kind, statements, transaction, mut timeout, session, unless_changed, .. } =
-            request;
+        let Request { kind, statements, rights, transaction, mut timeout, session, .. } = request;
+        let unless_changed = request.unless_changed;
         let mode = match (session, kind) {
             (Some(state), _) => Mode::Session(state),
             (None, RequestKind::Execute) => Mode::Execute,
@@ -129,11 +132,15 @@ impl Writes {
                 self.admit_as(|| SpaceUse::of_request(&request.statements))?;
             }
         }
-        let turn = WriteTurn::new(demand, turn, unsettled);
+        let turn = WriteTurn::new(demand, turn, unsettled, rights);
 
         self.hosting.before_write().await;
         let shapes = turn.shapes();
         let mut proposed = match parts::of(&request) {
+            // Only this path checks grants. They allow nothing that would need another.
+            _ if turn.grants().is_some() => {
+                accepted(self.batcher.propose(request, tag, timeout, turn.clone()).await?)?
+            }
             _ if let Some(mark) = unless_changed => {
                 accepted(self.batcher.propose_unless_changed(request, tag, mark).await?)?
             }

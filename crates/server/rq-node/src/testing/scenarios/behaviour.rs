@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use rq_sql::{ErrorKind, Outcome, Value};
+use rq_sql::{ErrorKind, Outcome, Rights, Value};
 use rq_storage::FaultFiles;
 use tempfile::tempdir;
 
@@ -25,7 +25,7 @@ const ENDLESS: &str = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 F
 
 fn insert(key: i64) -> Request {
     let statement = with_parameters("INSERT INTO t VALUES (?)", vec![Value::Integer(key)]);
-    Request::execute(vec![statement])
+    Request::execute(vec![statement], Rights::Unrestricted)
 }
 
 /// Waits until a condition holds.
@@ -139,7 +139,7 @@ async fn mixed_statements_go_through_the_log_only_if_one_writes() {
     let mixed = |statements: &[&str]| Request {
         statements: write(statements).statements,
         linearizable_timeout: TEST_TIMEOUT,
-        ..Request::default()
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
     };
     let reads = mixed(&["SELECT 1", "SELECT 2"]);
     let (found, served) = node.request_here(reads, ValueCollector::default()).await.unwrap();

@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use rq_sql::{Column, End, Outcome, ResultSink, SinkError, Statement, Value, ValueRef};
+use rq_sql::{Column, End, Outcome, ResultSink, Rights, SinkError, Statement, Value, ValueRef};
 use rq_sqlite::{Query, QueryEnd, QueryError, Readers};
 use tempfile::tempdir;
 
@@ -63,7 +63,7 @@ fn hold(readers: &Readers, sql: &str) -> Held {
     let (reached, began) = mpsc::channel();
     let (release, released) = mpsc::channel();
     let thread = thread::spawn(move || {
-        let query = Query { statements: &statements, transaction: true, ..Query::default() };
+        let query = Query { transaction: true, ..Query::new(&statements, &Rights::Unrestricted) };
         let mut sink = BlockingSink { reached, released, error: None };
         assert_eq!(readers.query(&query, &mut sink)?, QueryEnd::Done);
         Ok(sink.error)
@@ -138,7 +138,7 @@ async fn an_oversized_log_is_purged_regardless_of_other_thresholds() {
     while !purged && began.elapsed() < TEST_TIMEOUT {
         let values = vec![Value::Blob((0..9000).map(|i: u32| i.to_le_bytes()[0] ^ 91).collect())];
         let statements = vec![with_parameters("INSERT INTO t VALUES (?)", values)];
-        node.execute_here(Request::execute(statements)).await.unwrap();
+        node.execute_here(Request::execute(statements, Rights::Unrestricted)).await.unwrap();
         purged = node.status().raft.first_log_index > 2;
     }
     assert!(purged, "the log has {} bytes", node.status().raft.log_bytes);

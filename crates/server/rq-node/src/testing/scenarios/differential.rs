@@ -106,7 +106,7 @@ async fn on_node(session: &mut Session, sql: &str) -> Observed {
     let caller = Caller {
         route,
         level: Level::Linearizable,
-        may_write: true,
+        rights: crate::SessionRights::UNRESTRICTED,
         begin: crate::BeginOption::AsWritten,
         releases_lock: false,
         holds_lock: false,

@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use rq_sql::{Outcome, Value};
+use rq_sql::{Outcome, Rights, Value};
 use rq_sqlite::SmallFile as _;
 use tempfile::{TempDir, tempdir};
 use tokio::task::JoinHandle;
@@ -53,7 +53,7 @@ fn large(key: i64) -> Request {
     });
     let values = vec![Value::Blob(body.collect())];
     let statements = vec![with_parameters("INSERT INTO t VALUES (?)", values)];
-    Request::execute(statements)
+    Request::execute(statements, Rights::Unrestricted)
 }
 
 fn send(node: &Node, key: i64) -> JoinHandle<Result<Written, Error>> {

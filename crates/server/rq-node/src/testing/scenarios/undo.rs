@@ -7,7 +7,7 @@ use rq_history::{
     Origin, WriteId,
     document::{Criteria, UndoOutcome, UndoRequest},
 };
-use rq_sql::{Statement, Value};
+use rq_sql::{Rights, Statement, Value};
 use rq_sync::lock;
 use tokio::time::sleep;
 
@@ -44,7 +44,7 @@ impl Operator {
 
     async fn write(&self, sql: String) -> Option<WriteId> {
         let scope = ClientScope::new(Some(Origin::default()));
-        let request = Request::execute(vec![Statement::new(sql)]);
+        let request = Request::execute(vec![Statement::new(sql)], Rights::Unrestricted);
         let work =
             |node: Node| scope.run(async move { node.run(request, &route(5000)).await.map(drop) });
         self.on_any_node(work).await?.ok()?;

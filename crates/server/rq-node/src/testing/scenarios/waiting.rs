@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::mpsc, thread, time::Duration};
 
 use futures_util::future::join_all;
-use rq_sql::{Outcome, Value};
+use rq_sql::{Outcome, Rights, Value};
 use tempfile::tempdir;
 
 use crate::{
@@ -61,12 +61,12 @@ impl Drop for Busy {
 pub(super) fn padded(key: i64) -> Request {
     let values = vec![Value::Integer(key), Value::Blob(vec![0; 1000])];
     let statements = vec![with_parameters("INSERT INTO t VALUES (?, length(?))", values)];
-    Request::execute(statements)
+    Request::execute(statements, Rights::Unrestricted)
 }
 
 fn plain(key: i64) -> Request {
     let statements = vec![with_parameters("INSERT INTO t VALUES (?)", vec![Value::Integer(key)])];
-    Request::execute(statements)
+    Request::execute(statements, Rights::Unrestricted)
 }
 
 #[tokio::test(start_paused = true)]

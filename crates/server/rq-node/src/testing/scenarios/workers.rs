@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use rq_sql::{Column, End, ResultSink, SinkError, Statement, Value, ValueRef};
+use rq_sql::{Column, End, ResultSink, Rights, SinkError, Statement, Value, ValueRef};
 use rq_sync::lock;
 use tempfile::{TempDir, tempdir};
 use tokio::{runtime::Runtime, task::JoinHandle};
@@ -144,7 +144,10 @@ fn mixed_requests_that_wait_for_a_connection_to_be_classified_leave_the_workers_
             let node = node.clone();
             let write = format!("INSERT INTO t VALUES ({})", 10 + key);
             let statements = vec![Statement::new(write), Statement::new("SELECT max(x) FROM t")];
-            let read = Request { statements, ..Request::default() };
+            let read = Request {
+                statements,
+                ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
+            };
             runtime.spawn(async move { node.request_here(read, ValueCollector::default()).await })
         })
         .collect();

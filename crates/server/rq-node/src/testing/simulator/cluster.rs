@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use rq_sql::Rights;
 use tempfile::TempDir;
 
 use crate::{
@@ -176,7 +177,7 @@ pub(crate) async fn count(node: &Node, level: Level) -> Result<i64, Error> {
         statements: vec![rq_sql::Statement::new("SELECT count(*) FROM t")],
         level,
         linearizable_timeout: Duration::from_secs(10),
-        ..Request::default()
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
     };
     let (collected, _) =
         node.query(read, crate::serving::read::gather::ValueCollector::default(), &route()).await?;

@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use rq_sql::{Outcome, Parameter, ResultSink, Statement, Value};
+use rq_sql::{Outcome, Parameter, ResultSink, Rights, Statement, Value};
 use rq_sqlite::Budget;
 use rq_storage::{LogOptions, Salts};
 
@@ -146,7 +146,7 @@ pub(crate) async fn wait_ready(node: &Node) {
 /// A write of statements without parameters.
 pub(crate) fn write(statements: &[&str]) -> Request {
     let statements = statements.iter().copied().map(Statement::new).collect();
-    Request::execute(statements)
+    Request::execute(statements, Rights::Unrestricted)
 }
 
 /// A write that runs as one transaction.
@@ -175,7 +175,7 @@ pub(crate) fn reading(sql: &str, level: Level) -> Request {
         statements: vec![Statement::new(sql)],
         level,
         linearizable_timeout: Duration::from_secs(10),
-        ..Request::default()
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
     }
 }
 

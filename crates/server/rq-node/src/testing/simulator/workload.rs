@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use rq_sql::{Outcome, Statement, Value};
+use rq_sql::{Outcome, Rights, Statement, Value};
 
 use crate::{
     EffectKnown, Error, Request,
@@ -235,7 +235,7 @@ impl Workload {
 }
 
 fn one(statement: Statement, keys: Vec<i64>) -> Sent {
-    let write = Request::execute(vec![statement]);
+    let write = Request::execute(vec![statement], Rights::Unrestricted);
     Sent { write, keys, fails: Some(vec![false]) }
 }
 

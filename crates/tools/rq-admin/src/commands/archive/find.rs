@@ -4,7 +4,9 @@ use std::{path::Path, time::Duration};
 
 use rq_archive::{At, Catalog, Error, Found, Point, find_last};
 use rq_sql::sqlite_messages::{missing_column, missing_table};
-use rq_sql::{Column, End, ErrorKind, ResultSink, SinkError, SqlError, Statement, ValueRef};
+use rq_sql::{
+    Column, End, ErrorKind, ResultSink, Rights, SinkError, SqlError, Statement, ValueRef,
+};
 use rq_sqlite::Query;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -94,7 +96,7 @@ fn search(catalog: &mut Catalog, sql: &str, at: At, scratch: &Path) -> Result<Se
         let (point, readers) =
             catalog.view(At::Txid(txids[position]), scratch).map_err(Stop::Archive)?;
         let mut answer = Answer::default();
-        let query = Query { statements: &statements, ..Query::default() };
+        let query = Query::new(&statements, &Rights::Unrestricted);
         readers.query(&query, &mut answer).map_err(|error| Stop::Query(error.to_string()))?;
         match answer.end {
             Some(End::Error(error)) if is_missing_object(&error) => missing = Some(error.message),

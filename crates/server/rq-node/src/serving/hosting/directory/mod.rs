@@ -35,7 +35,7 @@ use rq_mount_protocol::{
         Operation, Renewed,
     },
 };
-use rq_sql::{SqlError, Statement};
+use rq_sql::{Rights, SqlError, Statement};
 use rq_sqlite::{EntryRequest, Mode};
 use rq_sync::lock;
 
@@ -265,7 +265,10 @@ impl Directories {
             ..self.mounts.base.options.limits
         };
         let mut results = ResultCollector::new(&limits);
-        let request = Request { transaction: true, ..Request::query(statements, Level::None) };
+        let request = Request {
+            transaction: true,
+            ..Request::query(statements, Level::None, Rights::Unrestricted)
+        };
         if let Some(long) = self.mounts.reads.start(request, &mut results).await? {
             results = long.finish(results).await?;
         }

@@ -11,7 +11,7 @@ impl Coordinator {
     /// Prepares the next statement to wait, if it keeps causing conflicts. Returns whether the
     /// statement may wait, for which even a query must run on the leader.
     pub(super) fn take_precaution(&mut self, statement: &Statement, caller: &Caller) -> bool {
-        let may_write = caller.may_write && self.begin != Begin::ReadOnly;
+        let may_write = caller.may_write() && self.begin != Begin::ReadOnly;
         // A person's transaction, which releases the lock, must not keep others waiting.
         if !self.is_concurrent || !may_write || caller.releases_lock {
             return false;

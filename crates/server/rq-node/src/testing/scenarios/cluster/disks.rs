@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rq_mount_protocol::{Action, MountCall, Origin, Outcome, Renewal};
-use rq_sql::Statement;
+use rq_sql::{Rights, Statement};
 
 use crate::{
     CopyForm, Environment, Error, Formation, Impairment, Level, LoadProgress, Node, Options,
@@ -368,7 +368,7 @@ async fn the_only_voter_is_ready_and_serves_mounts_and_fresh_reads_while_its_log
     let waiting = tokio::spawn(async move { insert(&writer, 2).await });
     until("the hang is reported", || node.status().impairments == [Impairment::LogHangs]).await;
 
-    let read = Request::query(vec![Statement::new("SELECT 1")], Level::None);
+    let read = Request::query(vec![Statement::new("SELECT 1")], Level::None, Rights::Unrestricted);
     let read = Request { freshness: Some(TEST_TIMEOUT), ..read };
     let read_result = node.run(read, &route()).await.map(drop);
     let reply = renew().await;
@@ -433,7 +433,8 @@ async fn tier2_a_follower_that_cannot_apply_is_neither_ready_nor_fresh() {
         let tight = FillableCluster::new().await;
         let (leader, follower) = (tight.node(0), tight.node(2));
         let fresh_read = async || {
-            let read = Request::query(vec![Statement::new("SELECT 1")], Level::None);
+            let read =
+                Request::query(vec![Statement::new("SELECT 1")], Level::None, Rights::Unrestricted);
             let read = Request { freshness: Some(TEST_TIMEOUT), ..read };
             follower.run(read, &route()).await?.collect().await.map(drop)
         };

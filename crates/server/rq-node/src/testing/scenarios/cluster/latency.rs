@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use rq_sql::Rights;
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
@@ -129,7 +130,7 @@ async fn read(node: &Node) -> Result<Vec<rq_sql::Value>, Error> {
         statements: vec![rq_sql::Statement::new("SELECT count(*) FROM t")],
         level: Level::Linearizable,
         linearizable_timeout: Duration::from_secs(10),
-        ..Request::default()
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
     };
     let route = Route { timeout: Duration::from_secs(30), ..route() };
     Ok(node.query(read, ValueCollector::default(), &route).await?.0.values)

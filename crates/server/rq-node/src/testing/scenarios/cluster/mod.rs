@@ -20,6 +20,7 @@ mod transactions;
 
 use std::time::Duration;
 
+use rq_sql::Rights;
 use tempfile::TempDir;
 
 use crate::{
@@ -277,7 +278,7 @@ async fn no_node_reports_a_leader_that_lost_its_quorum() {
     let read = Request {
         statements: vec![rq_sql::Statement::new("SELECT count(*) FROM t")],
         level: Level::Weak,
-        ..Request::default()
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
     };
     let weak = leader
         .node

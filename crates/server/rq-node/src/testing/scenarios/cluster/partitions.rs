@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
-use rq_sql::Value;
+use rq_sql::{Rights, Value};
 
 use crate::{
     Environment, Error, Formation, Level, Node, Request,
@@ -16,12 +16,16 @@ use crate::{
 
 fn row(n: i64) -> Request {
     let statements = vec![with_parameters("INSERT INTO t (n) VALUES (?)", vec![Value::Integer(n)])];
-    Request::execute(statements)
+    Request::execute(statements, Rights::Unrestricted)
 }
 
 async fn rows(node: &Node) -> BTreeSet<i64> {
     let statements = vec![rq_sql::Statement::new("SELECT n FROM t")];
-    let read = Request { statements, level: Level::None, ..Request::default() };
+    let read = Request {
+        statements,
+        level: Level::None,
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
+    };
     let (found, _) = node.query_here(read, ValueCollector::default()).await.unwrap();
     let number = |value| if let Value::Integer(n) = value { n } else { panic!("{value:?}") };
     found.values.into_iter().map(number).collect()

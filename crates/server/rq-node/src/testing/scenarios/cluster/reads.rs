@@ -2,7 +2,7 @@
 
 use std::{sync::mpsc, time::Duration};
 
-use rq_sql::{Column, End, ResultSink, SinkError, Statement, Value, ValueRef};
+use rq_sql::{Column, End, ResultSink, Rights, SinkError, Statement, Value, ValueRef};
 
 use tokio::time::Instant;
 
@@ -141,7 +141,7 @@ async fn a_write_that_did_not_reach_a_dead_leader_is_taken_by_the_next() {
     let written = asking.node.execute(statement, &long_timeout).await.unwrap();
     let mixed = Request {
         statements: vec![Statement::new("INSERT INTO t VALUES (3)"), Statement::new(COUNT)],
-        ..Request::default()
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
     };
     assert_eq!(request(&asking.node, mixed).await.unwrap().0, [Value::Integer(3)]);
     assert!(written.index > 0);
@@ -195,7 +195,10 @@ async fn a_request_is_forwarded_if_leadership_is_lost_before_it_is_proposed() {
     let mixed = {
         let node = leader.clone();
         let statements = vec![Statement::new("INSERT INTO t VALUES (2)"), Statement::new(COUNT)];
-        let read = Request { statements, ..Request::default() };
+        let read = Request {
+            statements,
+            ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
+        };
         tokio::spawn(async move { request(&node, read).await })
     };
     tokio::time::sleep(Duration::from_millis(200)).await;

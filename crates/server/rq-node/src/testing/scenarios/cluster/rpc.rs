@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use prost::Message as _;
-use rq_sql::{ErrorKind, Outcome};
+use rq_sql::{ErrorKind, Outcome, Rights};
 use rq_transport::Lane;
 
 use crate::{
@@ -62,7 +62,7 @@ async fn fresh(node: &Node, freshness: Duration) -> Result<(), Error> {
         statements: vec![rq_sql::Statement::new("SELECT 1")],
         level: Level::None,
         freshness: Some(freshness),
-        ..Request::default()
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
     };
     node.query(read, ValueCollector::default(), &route()).await.map(drop)
 }
@@ -113,7 +113,7 @@ async fn a_forwarded_request_respects_its_clients_timeout() {
         statements: vec![rq_sql::Statement::new(
             "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c",
         )],
-        ..Request::default()
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
     };
     let reply = cluster.asked(leader, RpcRequest::from(EncodedRequest::new(&endless)), soon).await;
     assert_eq!(reply, Error::DeadlineExceeded.into());
@@ -140,7 +140,7 @@ async fn a_forwarded_request_respects_its_clients_timeout() {
     }
     cluster.board.isolate(&address(&leader.name), &cluster.addresses(), true);
     let statements = vec![rq_sql::Statement::new("INSERT INTO t VALUES (1)")];
-    let insert = Request::execute(statements);
+    let insert = Request::execute(statements, Rights::Unrestricted);
     let RpcResponse::Failed(error) =
         cluster.asked(leader, RpcRequest::from(EncodedRequest::new(&insert)), soon).await
     else {

@@ -30,7 +30,7 @@ impl Client {
         let caller = Caller {
             route,
             level,
-            may_write: true,
+            rights: crate::SessionRights::UNRESTRICTED,
             begin: crate::BeginOption::AsWritten,
             releases_lock: false,
             holds_lock: false,
@@ -393,7 +393,7 @@ async fn what_a_session_cannot_do_is_rejected() {
     assert_eq!(client.code("VACUUM").await, 1);
     client.run(&["INSERT INTO t SELECT * FROM scratch", "COMMIT", "VACUUM"]).await;
     assert_eq!(client.code("SELECT * FROM scratch").await, 1);
-    client.1.may_write = false;
+    client.1.rights.writes = None;
     client.run(&["BEGIN IMMEDIATE"]).await;
     assert_eq!(client.code("DELETE FROM t").await, 23);
     assert_eq!(client.value("SELECT n FROM t").await, Value::Integer(5));

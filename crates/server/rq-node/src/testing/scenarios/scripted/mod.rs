@@ -20,6 +20,7 @@ use std::{
     time::Duration,
 };
 
+use rq_sql::Rights;
 use rq_sync::lock;
 use tokio::time::Instant;
 
@@ -331,7 +332,11 @@ fn a_follower_asks_for_prompt_commit_notices_after_a_read_but_not_after_a_health
         let demand = &node.inner().state.progress.demand;
         while !demand.count_append() {}
         for (sql, is_unread) in [("SELECT 1", true), ("SELECT * FROM marks", false)] {
-            let read = crate::Request::query(vec![rq_sql::Statement::new(sql)], Level::None);
+            let read = crate::Request::query(
+                vec![rq_sql::Statement::new(sql)],
+                Level::None,
+                Rights::Unrestricted,
+            );
             node.run(read, &crate::Route::HERE).await.unwrap().collect().await.unwrap();
             assert_eq!(demand.count_append(), is_unread, "{sql}");
         }

@@ -204,7 +204,7 @@ fn a_skipped_commit_whose_response_was_lost_is_neither_acknowledged_nor_sent_aga
         let caller = Caller {
             route: route(60_000),
             level: Level::Linearizable,
-            may_write: true,
+            rights: crate::SessionRights::UNRESTRICTED,
             releases_lock: false,
             holds_lock: false,
             begin: crate::BeginOption::AsWritten,

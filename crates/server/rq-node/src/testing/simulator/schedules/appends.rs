@@ -121,7 +121,7 @@ pub(crate) fn caller() -> Caller {
     Caller {
         route: route(10_000),
         level: Level::Linearizable,
-        may_write: true,
+        rights: crate::SessionRights::UNRESTRICTED,
         begin: crate::BeginOption::AsWritten,
         releases_lock: false,
         holds_lock: false,

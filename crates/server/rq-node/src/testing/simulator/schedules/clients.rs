@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use rq_sql::{Statement, Value};
+use rq_sql::{Rights, Statement, Value};
 use rq_sync::lock;
 use tokio::task::JoinHandle;
 
@@ -210,7 +210,7 @@ pub(crate) async fn read(
         statements: vec![Statement::new("SELECT key, count(*) FROM marks GROUP BY key")],
         level,
         linearizable_timeout: Duration::from_secs(10),
-        ..Request::default()
+        ..Request::query(Vec::new(), Level::default(), Rights::Unrestricted)
     };
     let route = route(10_000);
     let asked = host.run(node.query(read, ValueCollector::default(), &route));

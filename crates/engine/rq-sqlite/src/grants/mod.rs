@@ -1,0 +1,156 @@
+//! Checks the statements of a restricted user against its grants.
+//!
+//! SQLite's authorizer cannot do that on the real schema. It reports what views, triggers and
+//! cascades do as if the user did it, and takes a CTE for the view of the same name. So each
+//! statement is compiled on a `model`, in which every reported action is the user's own, and
+//! `actions` judges those. `text` has the rules for what the authorizer does not report at all.
+//!
+//! **A statement runs only on the schema on which it was checked.** After `ADD COLUMN`, the same
+//! text can read another column. A read keeps its snapshot from the check to its end (`catalog`).
+//! The caller of [`Readers::check`] must keep the schema from changing until the statement has run.
+//!
+//! Nothing here touches the writer, whose state must not depend on who has sent a statement.
+
+mod actions;
+mod catalog;
+mod model;
+#[cfg(test)]
+mod tests;
+mod text;
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex},
+};
+
+use rq_sql::{ErrorKind, Origin, SqlError, grants::TableGrants, messages::NotAuthorized};
+use rq_sync::lock;
+
+pub(crate) use self::catalog::{Catalog, CatalogReader};
+use self::model::Model;
+use crate::{
+    entry::SessionState,
+    memory::{Account, Charge},
+    read::{
+        page_reader::{PageReadError, PageReader},
+        readers::{QueryError, Readers},
+    },
+};
+
+/// How many idle models are kept. Users with the same grants share theirs.
+const MODELS_MAX: usize = 32;
+
+/// The state that the checks on one database share.
+#[derive(Default)]
+pub(crate) struct GrantChecker {
+    /// Whether the node enforces foreign keys, which a restricted user then cannot turn off.
+    enforces_foreign_keys: bool,
+    /// The catalog that a connection has read last.
+    catalog: Mutex<Arc<Catalog>>,
+    /// The idle models, least recently used first.
+    models: Mutex<VecDeque<Model>>,
+    /// Reads the catalog for writes, which must not wait for a connection of the pool.
+    page_reader: Mutex<Option<PageReader>>,
+}
+
+impl GrantChecker {
+    pub(crate) fn new(enforces_foreign_keys: bool) -> Self {
+        Self { enforces_foreign_keys, ..Self::default() }
+    }
+
+    /// Makes connections with the same schema share one catalog, and with it the models.
+    fn share(&self, catalog: Catalog) -> Arc<Catalog> {
+        let mut shared = lock(&self.catalog);
+        if **shared != catalog {
+            *shared = Arc::new(catalog);
+            lock(&self.models).clear();
+        }
+        Arc::clone(&shared)
+    }
+
+    /// Checks all statements of some texts. The thread must have an open [`Account`].
+    ///
+    /// # Errors
+    /// A statement is not allowed, or cannot be compiled.
+    pub(crate) fn check<'a>(
+        &self,
+        catalog: &Arc<Catalog>,
+        grants: &Arc<TableGrants>,
+        session: Option<SessionState>,
+        texts: impl IntoIterator<Item = &'a str>,
+    ) -> Result<(), SqlError> {
+        let mut models = lock(&self.models);
+        let position = models.iter().rposition(|model| model.is_for(catalog, grants));
+        let idle = position.and_then(|position| models.remove(position));
+        drop(models);
+        let mut model = match idle {
+            Some(model) => model,
+            None => Model::open(catalog, grants, self.enforces_foreign_keys)
+                .map_err(|error| error.into_sql_error(Origin::Read))?,
+        };
+
+        let evades_foreign_keys =
+            self.enforces_foreign_keys && session.is_some_and(|session| !session.foreign_keys);
+        let result = texts.into_iter().try_for_each(|sql| model.check(sql, evades_foreign_keys));
+
+        if model.is_intact() {
+            let mut models = lock(&self.models);
+            if models.len() == MODELS_MAX {
+                models.pop_front();
+            }
+            models.push_back(model);
+        }
+        result
+    }
+}
+
+impl Readers {
+    /// Checks statements on the last committed schema, without running them. Never waits for the pool.
+    ///
+    /// # Errors
+    /// [`QueryError::Refused`], or the schema cannot be read.
+    pub fn check<'a>(
+        &self,
+        grants: &Arc<TableGrants>,
+        session: Option<SessionState>,
+        texts: impl IntoIterator<Item = &'a str>,
+    ) -> Result<(), QueryError> {
+        let catalog = self.committed_catalog().map_err(|error| match error {
+            PageReadError::Interrupted => QueryError::Closed,
+            PageReadError::NotInWalMode(fault) | PageReadError::Local(fault) => fault.into(),
+        })?;
+        let _account = Account::open(Charge::Held);
+        self.grant_checker().check(&catalog, grants, session, texts).map_err(QueryError::Refused)
+    }
+
+    /// Refuses the statements that no grant allows, by their words alone. This lets such a refusal
+    /// precede others; it does not replace the check.
+    ///
+    /// # Errors
+    /// [`QueryError::Refused`].
+    pub fn screen(&self, sql: &str) -> Result<(), QueryError> {
+        let enforces_foreign_keys = self.grant_checker().enforces_foreign_keys;
+        rq_sql::split::statements(sql)
+            .try_for_each(|statement| text::screen(statement.text, enforces_foreign_keys))
+            .map_err(|reason| QueryError::Refused(refusal(&reason)))
+    }
+
+    fn committed_catalog(&self) -> Result<Arc<Catalog>, PageReadError> {
+        let checker = self.grant_checker();
+        let mut page_reader = lock(&checker.page_reader);
+
+        // The replacement of the database closes the connection.
+        if let Some(open) = &mut *page_reader {
+            match open.catalog(checker) {
+                Err(PageReadError::Interrupted) => {}
+                result => return result,
+            }
+        }
+        page_reader.insert(self.page_reader()?).catalog(checker)
+    }
+}
+
+fn refusal(reason: &str) -> SqlError {
+    let message = NotAuthorized(reason).to_string();
+    SqlError { kind: ErrorKind::NotAuthorized, message, origin: Origin::Read }
+}
