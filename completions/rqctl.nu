@@ -5674,7 +5674,7 @@ module completions {
   ]
 
   def "nu-complete rqctl user add grant" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" ]
   }
 
   def "nu-complete rqctl user add tls" [] {
@@ -5695,7 +5695,7 @@ module completions {
 
   # Add a user, creating the file if it does not exist
   export extern "rqctl user add" [
-    --grant: string@"nu-complete rqctl user add grant" # Permissions, separated by commas
+    --grant: string@"nu-complete rqctl user add grant" # Permissions, or grants such as select:TABLE and update:TABLE.COLUMN, separated by commas
     --generate                # Generate a random password and print it, instead of prompting
     --password-from: path     # Read the password from the first line of a file, or from standard input with -
     --file: path              # The users file that rqd -auth names
@@ -5728,7 +5728,7 @@ module completions {
   ]
 
   def "nu-complete rqctl user set grant" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" ]
   }
 
   def "nu-complete rqctl user set tls" [] {
@@ -5749,7 +5749,7 @@ module completions {
 
   # Make a user match a password and permissions, adding it if it is missing
   export extern "rqctl user set" [
-    --grant: string@"nu-complete rqctl user set grant" # All permissions of the user, separated by commas [default: unchanged]
+    --grant: string@"nu-complete rqctl user set grant" # All permissions and grants of the user, separated by commas [default: unchanged]
     --generate                # Generate a random password and print it, instead of prompting
     --password-from: path     # Read the password from the first line of a file, or from standard input with -
     --file: path              # The users file that rqd -auth names
@@ -5879,7 +5879,7 @@ module completions {
   ]
 
   def "nu-complete rqctl user grant permissions" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" ]
   }
 
   def "nu-complete rqctl user grant tls" [] {
@@ -5927,11 +5927,11 @@ module completions {
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
     name: string@"nu-complete rqctl profile"              # User name
-    ...permissions: string@"nu-complete rqctl user grant permissions" # Permissions, separated by commas or spaces; app:NAME is for one application
+    ...permissions: string@"nu-complete rqctl user grant permissions" # Permissions, separated by commas or spaces; app:NAME is for one application, and select:TABLE for one table
   ]
 
   def "nu-complete rqctl user revoke permissions" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" ]
   }
 
   def "nu-complete rqctl user revoke tls" [] {
@@ -5979,7 +5979,7 @@ module completions {
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
     name: string@"nu-complete rqctl profile"              # User name
-    ...permissions: string@"nu-complete rqctl user revoke permissions" # Permissions, separated by commas or spaces; app:NAME is for one application
+    ...permissions: string@"nu-complete rqctl user revoke permissions" # Permissions, separated by commas or spaces; app:NAME is for one application, and select:TABLE for one table
   ]
 
   # Print this message or the help of the given subcommand(s)

@@ -1,7 +1,7 @@
 //! `auth`: checks permissions, and manages passwords in the keyring.
 
 use rq_admin::Context;
-use rq_api::paths;
+use rq_api::{headers, paths};
 use rq_client::{Client, Effect, Method, Options, Request};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -25,16 +25,28 @@ const PROBES: [(&str, &str, Method); 9] = [
     ("remove", paths::REMOVE, Method::GET),
 ];
 
+/// How far a permission is granted.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    Denied,
+    /// The user has grants instead of the permission.
+    Restricted,
+    Allowed,
+}
+
 /// Checks which permissions are granted.
-async fn permissions(client: &Client) -> Result<Vec<(&'static str, bool)>, Failure> {
+async fn permissions(client: &Client) -> Result<Vec<(&'static str, Extent)>, Failure> {
     client.prefer_ready_host().await;
     let mut found = Vec::new();
     for (permission, path, method) in PROBES {
         let request = Request { method, effect: Effect::Read, ..Request::get(path) };
         let response = client.send(request).await?;
-        let is_allowed = match response.status().as_u16() {
-            401 => false,
-            405 => true,
+        let is_restricted =
+            response.headers().get(headers::DETAIL).is_some_and(|it| it == headers::RESTRICTED);
+        let extent = match response.status().as_u16() {
+            401 => Extent::Denied,
+            405 if is_restricted => Extent::Restricted,
+            405 => Extent::Allowed,
             _ => {
                 // Prefer the response's own error, which is more specific.
                 response.accept().await?;
@@ -43,7 +55,7 @@ async fn permissions(client: &Client) -> Result<Vec<(&'static str, bool)>, Failu
                 return Err(Failure::new(Exit::Incompatible, message));
             }
         };
-        found.push((permission, is_allowed));
+        found.push((permission, extent));
     }
     Ok(found)
 }
@@ -53,21 +65,30 @@ pub(super) async fn check(context: &Context) -> Result<(), Failure> {
     let found = permissions(&context.client()?).await?;
     let allowed: Vec<_> = found
         .iter()
-        .filter(|(_, is_allowed)| *is_allowed)
+        .filter(|(_, extent)| *extent == Extent::Allowed)
         .map(|(name, _)| (*name).to_owned())
         .collect();
-    let row = |(name, is_allowed): &(&str, bool)| {
-        vec![(*name).to_owned(), if *is_allowed { "yes" } else { "no" }.to_owned()]
+    let row = |(name, extent): &(&str, Extent)| {
+        let answer = match extent {
+            Extent::Denied => "no",
+            Extent::Restricted => "within its grants",
+            Extent::Allowed => "yes",
+        };
+        vec![(*name).to_owned(), answer.to_owned()]
+    };
+    let data = |(name, extent): &(&str, Extent)| {
+        let mut data = json!({ "permission": name, "allowed": *extent == Extent::Allowed });
+        if *extent == Extent::Restricted {
+            data["restricted"] = json!(true);
+        }
+        data
     };
     context.print(&Report {
-        data: found
-            .iter()
-            .map(|(name, is_allowed)| json!({ "permission": name, "allowed": is_allowed }))
-            .collect(),
+        data: found.iter().map(data).collect(),
         text: table(&["PERMISSION", "ALLOWED"], found.iter().map(row)),
-        names: allowed.clone(),
+        names: allowed,
     })?;
-    if allowed.is_empty() {
+    if found.iter().all(|(_, extent)| *extent == Extent::Denied) {
         return Err(Failure::new(
             Exit::Unauthorized,
             "the credentials are missing or wrong: they grant no permissions",

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use rq_admin::Context;
+use rq_sql::grants::{Grant, TableGrants};
 use rq_terminal::{
     failure::{Exit, Failure},
     password_prompt::ask_password,
@@ -67,6 +68,7 @@ pub(super) fn run(context: &Context, User { command, file }: &User) -> Result<()
     if users == old && edit.password.is_none() {
         return report_unchanged(context, edit.user);
     }
+    check_permissions(&mut users, edit.user)?;
     if edit.password.is_none() && replica::exists_in(files::parent(file)) {
         replica::refuse_plain_password(&mut users, edit.user, file)?;
     }
@@ -85,6 +87,7 @@ pub(super) fn run(context: &Context, User { command, file }: &User) -> Result<()
     let Some(edit) = repeated.filter(|edit| users != old || edit.password.is_some()) else {
         return report_unchanged(context, edit.user);
     };
+    check_permissions(&mut users, edit.user)?;
     let password =
         edit.password.map(|source| password.map_or_else(|| obtain(source), Ok)).transpose()?;
     if let Some(((_, hash), entry)) = password.as_ref().zip(users.find(edit.user)) {
@@ -221,9 +224,19 @@ fn set<'a>(
     Edit { user: name, plan, done: format!("user {name} now has {changes}"), password }
 }
 
-/// The permission to join as a read replica has two names.
+/// The permission to join as a read replica has two names, and the names in a grant ignore case.
 fn is_same_permission(a: &str, b: &str) -> bool {
-    a == b || [a, b].iter().all(|it| it.starts_with("join-read-"))
+    a == b
+        || [a, b].iter().all(|it| it.starts_with("join-read-"))
+        || (!a.starts_with("app:") && a.eq_ignore_ascii_case(b))
+}
+
+/// Refuses permissions that would make the nodes reject the file.
+fn check_permissions(users: &mut UsersFile, name: &str) -> Result<(), Failure> {
+    let permissions = users.find(name).map(|entry| entry.permissions()).unwrap_or_default();
+    rq_security::Grants::parse(permissions).map(drop).map_err(|reason| {
+        Failure::new(Exit::Usage, format!("user {name} was not changed: {reason}"))
+    })
 }
 
 fn existing<'a>(
@@ -256,10 +269,40 @@ fn change_permissions(
         );
         return Err(Failure::new(Exit::Refused, message));
     }
+    if !is_grant {
+        check_revoked(name, &held, permissions)?;
+    }
     if held != entry.permissions() {
         entry.set_permissions(&held);
     }
     Ok(if held.is_empty() { "none".to_owned() } else { held.join(", ") })
+}
+
+/// Refuses to report a grant as revoked while the user's remaining permissions still cover it.
+fn check_revoked(name: &str, held: &[String], revoked: &[String]) -> Result<(), Failure> {
+    let grants = |names: &[String]| -> Vec<Grant> {
+        names.iter().filter_map(|name| Grant::parse(name).ok()?).collect()
+    };
+    let mut remaining = TableGrants::default();
+    remaining.extend(grants(held));
+    remaining.has_query = held.iter().any(|held| held == "query");
+
+    let has_execute = held.iter().any(|held| held == "execute");
+    let is_covered = |Grant { privilege, table, column }: &Grant| {
+        let column = column.as_deref().unwrap_or_default();
+        has_execute || remaining.covers_column(*privilege, table, column)
+    };
+    match grants(revoked).into_iter().find(is_covered) {
+        Some(grant) => Err(Failure::new(
+            Exit::Refused,
+            format!(
+                "{name} has a wider permission that includes {grant}; list what the user should \
+                 keep with rqctl user set {name} --grant. It has: {}",
+                held.join(", ")
+            ),
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Returns the password and its hash. `given` is the password, if it has already been read.

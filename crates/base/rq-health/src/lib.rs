@@ -24,6 +24,7 @@ mod remedies;
 mod settings;
 pub mod store_failures;
 mod unreachable;
+pub mod users;
 mod verdict;
 pub mod warnings;
 

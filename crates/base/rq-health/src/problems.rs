@@ -51,7 +51,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     problems.extend(warnings(cluster));
     problems.extend(minor);
     problems.extend(mounts::problems(cluster));
-    problems.extend(different_users(cluster));
+    problems.extend(crate::users::problems(cluster));
     problems.extend(unlisted_functions(cluster));
     let idle = cluster.without_backups().join(", ");
     if !idle.is_empty() {
@@ -115,25 +115,6 @@ fn unlisted_functions(cluster: &Cluster) -> Option<Problem> {
     let advice = "if a function uses no clock, file or network, add it to RQ_DETERMINISTIC_FUNCTIONS in the \
                   environment of every node; otherwise remove it from the schema";
     Some(Problem::new(what, advice).rated(Check::Schema, Severity::Warning))
-}
-
-/// Reports nodes whose users differ. Nodes without `-auth` report no digest.
-fn different_users(cluster: &Cluster) -> Option<Problem> {
-    let mut groups = BTreeMap::<_, Vec<_>>::new();
-    for member in &cluster.members {
-        let state = member.state.as_ref().ok();
-        if let Some(digest) = state.and_then(|it| it.document["http"]["users"]["digest"].as_str()) {
-            groups.entry(digest).or_default().push(member.node.id.as_str());
-        }
-    }
-    let mut groups: Vec<_> = groups.values().map(|nodes| nodes.join(", ")).collect();
-    groups.sort();
-    let what = format!(
-        "the nodes have different users, permissions or password hashes: one set on {}",
-        groups.join("; another on ")
-    );
-    let problem = Problem::new(what, "copy the same -auth file to every node");
-    (groups.len() > 1).then(|| problem.rated(Check::Auth, Severity::Warning))
 }
 
 /// Reports the settings of a member that remove nothing, because their retention is ambiguous.

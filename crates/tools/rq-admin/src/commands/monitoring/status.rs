@@ -109,7 +109,7 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     context.print(&context.with_profile_reminder(report(&cluster, &verdict)))?;
     match verdict.problems.into_iter().next() {
         Some(worst) if cluster.leader().is_none() => Err(Failure::new(Exit::NotReady, worst.what)),
-        _ => require_enforced_secret(&cluster).and_then(|()| require_voters_zone(&cluster)),
+        _ => require_enforced_secret(&cluster).and_then(|()| require_effective_settings(&cluster)),
     }
 }
 
@@ -123,9 +123,11 @@ fn require_enforced_secret(cluster: &Cluster) -> Result<(), Failure> {
     }
 }
 
-/// Fails while statements compute local times that `sqlite3` on some voter would not.
-fn require_voters_zone(cluster: &Cluster) -> Result<(), Failure> {
-    match rq_health::local_time::problem(cluster) {
+/// Fails while statements compute local times that `sqlite3` on some voter would not, or while
+/// a users file is not in effect.
+fn require_effective_settings(cluster: &Cluster) -> Result<(), Failure> {
+    let users = || rq_health::users::without_effect(cluster).next();
+    match rq_health::local_time::problem(cluster).or_else(users) {
         Some(problem) => {
             Err(Failure::new(Exit::Invalid, format!("{}; {}", problem.what, problem.advice)))
         }

@@ -3,6 +3,7 @@
 //! The findings are the problems that `status` reports, plus those of `review`: risks that do not affect the cluster's
 //! present health.
 
+mod grants;
 mod review;
 mod schema;
 
@@ -51,6 +52,9 @@ pub async fn run(context: &Context, args: &Doctor) -> Result<(), Failure> {
     problems.extend(review::profile_without_store(&cluster, &context.settings()?));
     if !args.skip.contains(&Check::Schema) {
         problems.extend(schema::review(&client).await);
+    }
+    if !args.skip.contains(&Check::Auth) {
+        problems.extend(grants::review(&client, &cluster).await);
     }
     let findings = findings(&cluster, problems, args, Timestamp::now());
     let count = |severity| findings.iter().filter(|it| it.severity == severity).count();

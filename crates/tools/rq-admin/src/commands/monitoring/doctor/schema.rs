@@ -58,7 +58,7 @@ async fn review_statistics(client: &Client, problems: &mut Vec<Problem>) -> Resu
     Ok(())
 }
 
-async fn read(client: &Client, sql: &str) -> Result<Vec<Vec<Cell>>, Failure> {
+pub(super) async fn read(client: &Client, sql: &str) -> Result<Vec<Vec<Cell>>, Failure> {
     let params = Params { level: Level::None, ..Params::default() };
     let response = client.query(&[Statement::new(sql)], &params).await;
     response.map_err(Failure::from).and_then(first_rows)
