@@ -136,6 +136,7 @@ mod relay;
 mod unsupported_hosts;
 
 /// Sessions of libSQL's remote protocol on several nodes.
+mod grants;
 mod hrana;
 
 /// Change data capture.

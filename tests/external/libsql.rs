@@ -57,6 +57,10 @@ pub(crate) fn suites() -> Vec<Suite> {
         javascript("libsql::knex", || javascript_recipe("knex.ts", "knex-database.ts")),
         javascript("libsql::typeorm", || javascript_recipe("typeorm.ts", "typeorm-database.ts")),
         javascript("libsql::drizzle_push", drizzle_push),
+        javascript("libsql::restricted_drizzle", restricted_drizzle),
+        python("libsql::restricted_sqlalchemy", || {
+            run_restricted(&mut python_script("restricted.py"))
+        }),
         javascript("libsql::mikro_orm_migration", mikro_orm_migration),
         javascript("libsql::manual_retries", manual_retries),
         javascript("libsql::cluster_from_init", cluster_from_init),
@@ -358,6 +362,35 @@ fn gorm_recipe() {
 fn drizzle_push() {
     let directory = javascript_directory("drizzle-push.ts");
     run_on_one_node(Command::new(node()).arg("drizzle-push.ts").current_dir(&directory));
+}
+
+fn restricted_drizzle() {
+    let directory = javascript_directory("drizzle-restricted.ts");
+    run_restricted(Command::new(node()).arg("drizzle-restricted.ts").current_dir(&directory));
+}
+
+/// Runs an application that adds one order, as a user with grants for nothing else.
+fn run_restricted(application: &mut Command) {
+    let directory = TempDir::new().unwrap();
+    let path = directory.path().join("users.json");
+    let users = json!([
+        { "username": "app", "password": "secret", "perms": ["query", "execute"] },
+        { "username": "till", "password": "secret", "perms": ["select:products", "insert:orders", "select:orders.id"] },
+        { "username": "*", "perms": ["ready", "status"] },
+    ]);
+    fs::write(&path, users.to_string()).unwrap();
+    let server = Node::builder().flags([format!("-auth={}", path.display())]).start();
+    let run = |sql: &str| {
+        let request = Request::post("/db/request", json!([sql]).to_string());
+        server.request(&request.header("Authorization", AUTHORIZATION)).json()
+    };
+    run("CREATE TABLE products (id INTEGER PRIMARY KEY, price INTEGER); INSERT INTO products VALUES (7, 10);
+         CREATE TABLE orders (id INTEGER PRIMARY KEY, product INTEGER REFERENCES products (id))");
+
+    let output = connect(application, server.http_addr(), "till:secret").output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let sold = run("SELECT price FROM orders JOIN products ON product = products.id");
+    assert_eq!(sold["results"][0]["values"], json!([[10]]));
 }
 
 /// Runs an application that does not ask for a failover.

@@ -52,6 +52,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(files::every_read_sees_every_acknowledged_write),
         suite!(files::transactions_of_every_shape_are_replicated),
         suite!(files::rejected_operations_log_their_cause),
+        suite!(files::a_user_with_mount_read_only_cannot_write),
         suite!(files::checkpoints_complete_the_file_without_rejected_commits),
         suite!(files::truncating_the_wal_fails_no_transaction),
         suite!(files::a_load_or_vacuum_reaches_open_connections),

@@ -2,6 +2,7 @@
 
 use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command, time::Duration};
 
+use rq_mount_protocol::{Action, CALL_PATH, Commit, Message as _, MountCall, Renewal};
 use rq_tests::{Mount, Node, Process, cluster::Cluster, signal_process, wait_until};
 use rusqlite::functions::FunctionFlags;
 use rustix::process::Signal;
@@ -160,6 +161,32 @@ pub(super) fn rejected_operations_log_their_cause() {
     let reader = Mount::start(&hosts(&node), &["--read-only", "--name", "other.db"]);
     assert_fails(shell(&reader.path("mnt/other.db"), "DELETE FROM t"), "readonly database");
     assert_eq!(shell(&reader.path("mnt/other.db"), COUNT).unwrap(), "1");
+}
+
+pub(super) fn a_user_with_mount_read_only_cannot_write() {
+    let files = tempfile::tempdir().unwrap();
+    let users = files.path().join("users.json");
+    let perms = r#"["query", "execute", "ready", "status", "mount-read-only"]"#;
+    fs::write(&users, format!(r#"[{{"username": "*", "perms": {perms}}}]"#)).unwrap();
+    let node = Node::builder().flags([format!("-auth={}", users.display())]).start();
+    node.execute(r#"["CREATE TABLE t (x)"]"#);
+
+    let reader = Mount::start(&hosts(&node), &["--read-only"]);
+    node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
+    assert_eq!(shell(&reader.database(), COUNT).unwrap(), "1");
+
+    Mount::new(&hosts(&node), &[]).launch().wait_for("requires authentication");
+    let writing = [
+        Action::Lock(0),
+        Action::Commit(Commit::default()),
+        Action::Renew(Renewal { holds_lock: true, ..Renewal::default() }),
+        Action::Renew(Renewal { exclusive_ms: 5000, ..Renewal::default() }),
+        Action::HandOver(String::new()),
+    ];
+    for action in writing {
+        let call = MountCall { action: Some(action), ..MountCall::default() };
+        assert_eq!(node.post(CALL_PATH, call.encode_to_vec()).status, 401);
+    }
 }
 
 pub(super) fn checkpoints_complete_the_file_without_rejected_commits() {

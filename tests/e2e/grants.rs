@@ -1,0 +1,346 @@
+//! Users with permissions per table and column: through every route and node, and in the tools.
+
+use std::{
+    fs,
+    sync::atomic::{AtomicBool, Ordering},
+    thread,
+};
+
+use rq_tests::{Node, Request, Response};
+use serde_json::{Value, json};
+
+use crate::{
+    desk::Desk,
+    hrana::Stream,
+    members::{three, wait},
+};
+
+const SCHEMA: &str = "
+    CREATE TABLE products (id INTEGER PRIMARY KEY, price);
+    CREATE TABLE customers (id INTEGER PRIMARY KEY, city, email);
+    CREATE TABLE orders (id INTEGER PRIMARY KEY, product REFERENCES products, status);
+    INSERT INTO products VALUES (1, 10); INSERT INTO customers VALUES (1, 'Oslo', 'hidden')";
+
+/// Basic credentials with the password `pw`.
+const ADMIN: &str = "YWRtaW46cHc=";
+const TILL: &str = "dGlsbDpwdw==";
+const ANALYST: &str = "YW5hbHlzdDpwdw==";
+const LOADER: &str = "bG9hZGVyOnB3";
+const WRONG_PASSWORD: &str = "dGlsbDpubw==";
+
+const TILL_GRANTS: &str = "select:products,insert:orders,select:orders.id,update:orders.status";
+
+/// Writes the users file, in which `till` has these grants. Returns the flag for it.
+fn write_users(desk: &Desk, till: &str) -> String {
+    let user = |name: &str, perms: &str| json!({ "username": name, "password": "pw", "perms": Vec::from_iter(perms.split(',')) });
+    let users = json!([
+        { "username": "*", "perms": ["status", "ready"] },
+        user("admin", "all"),
+        user("till", till),
+        user("analyst", "select:orders,select:customers.id,select:customers.city"),
+        user("loader", "load,insert:orders"),
+    ]);
+    fs::write(desk.path("users.new"), users.to_string()).unwrap();
+    fs::rename(desk.path("users.new"), desk.path("users.json")).unwrap();
+    format!("-auth={}", desk.path("users.json").display())
+}
+
+fn post(node: &Node, user: &str, path: &str, sql: &str) -> Response {
+    let request = Request::post(path, json!([sql]).to_string());
+    node.request(&request.header("Authorization", &format!("Basic {user}")))
+}
+
+#[track_caller]
+fn admin(node: &Node, sql: &str) -> Value {
+    let response = post(node, ADMIN, "/db/request", sql);
+    assert!(response.status == 200 && !response.text().contains("error"), "{}", response.text());
+    response.json()["results"][0]["values"][0][0].clone()
+}
+
+fn cluster(flags: &[&str]) -> (Vec<Node>, Desk) {
+    let desk = Desk::new();
+    let auth = write_users(&desk, TILL_GRANTS);
+    let mut nodes = three(&[&[auth.as_str(), "-join-as=admin"], flags].concat());
+    admin(&nodes[0], SCHEMA);
+    nodes.iter_mut().for_each(Node::wait_ready);
+    (nodes, desk)
+}
+
+fn single(flags: &[&str]) -> (Node, Desk) {
+    let mut desk = Desk::new();
+    let auth = write_users(&desk, TILL_GRANTS);
+    let node = Node::builder().flags([auth]).flags(flags.iter().copied()).errors_expected().start();
+    admin(&node, SCHEMA);
+    desk.connect(&node);
+    fs::write(desk.path("pw"), "pw").unwrap();
+    (node, desk)
+}
+
+/// A command of a user.
+fn by(user: &str, command: &str) -> String {
+    format!("export RQ_USER={user} RQ_PASSWORD_FILE=pw; {command}")
+}
+
+#[test]
+fn every_node_checks_every_route() {
+    let (nodes, _desk) = cluster(&[]);
+    let writing = ["/db/execute", "/db/request", "/db/execute?queue&wait", "/db/execute?queue"];
+    for node in &nodes[..2] {
+        for level in ["linearizable", "none", "weak", "strong"] {
+            let path = format!("/db/query?level={level}");
+            assert!(
+                post(node, ANALYST, &path, "SELECT city FROM customers").text().contains("Oslo")
+            );
+            let refusal = post(node, ANALYST, &path, "SELECT * FROM customers").json();
+            let expected = "not authorized: this needs the grant select:customers.email";
+            assert_eq!(refusal["results"][0]["error"], expected);
+        }
+
+        for path in writing {
+            let refused = |user, sql, reason| {
+                let text = post(node, user, path, sql).text();
+                assert!(text.contains("not authorized") && text.contains(reason), "{path}: {text}");
+            };
+            refused(
+                TILL,
+                "INSERT INTO orders DEFAULT VALUES; DELETE FROM products",
+                "delete:products",
+            );
+            refused(TILL, "SELECT email FROM customers", "select:customers");
+            refused(TILL, "DROP TABLE orders", "permission execute");
+            refused(TILL, "PRAGMA journal_mode = DELETE", "PRAGMA journal_mode");
+            refused(TILL, "UPDATE products SET price = :missing", "update:products.price");
+            refused(LOADER, "DELETE FROM orders", "delete:orders");
+            assert!(
+                !post(node, TILL, path, "INSERT INTO orders DEFAULT VALUES")
+                    .text()
+                    .contains("error")
+            );
+        }
+
+        let others = "changes history undo statements running transactions sql shrink backup load";
+        for name in others.split(' ') {
+            let method = if ["undo", "shrink", "load"].contains(&name) { "POST" } else { "GET" };
+            let request = Request::new(method, &format!("/db/{name}"), r#"{"ids": ["1"]}"#);
+            let response = node.request(&request.header("Authorization", &format!("Basic {TILL}")));
+            assert!(response.status == 401 || name == "undo" && response.status == 400, "{name}");
+        }
+    }
+    wait("a queued write is missing", || admin(&nodes[0], "SELECT count(*) FROM orders") == 8);
+    assert_eq!(admin(&nodes[0], "SELECT price FROM products"), 10);
+}
+
+#[test]
+fn a_refused_statement_leaves_its_transaction_open() {
+    let (nodes, _desk) = cluster(&["-fk"]);
+    for (begin, node) in ["BEGIN", "BEGIN IMMEDIATE", "BEGIN CONCURRENT"].into_iter().zip(&nodes) {
+        let mut till = Stream::new("till:pw");
+        till.all(node, &[begin]);
+        for _ in 0..2 {
+            assert_eq!(till.run(&nodes[1], "SELECT email FROM customers"), "SQLITE_AUTH");
+            assert_eq!(till.run(node, "DELETE FROM products"), "SQLITE_AUTH");
+            assert_eq!(till.run(node, "SELECT * FROM missing"), "SQLITE_ERROR");
+            till.all(
+                node,
+                &["SAVEPOINT a", "INSERT INTO orders (product) VALUES (1)", "RELEASE a"],
+            );
+        }
+        till.all(node, &["COMMIT"]);
+    }
+    assert_eq!(admin(&nodes[0], "SELECT count(*) FROM orders"), 6);
+
+    // The nodes enforce foreign keys, whatever a session or a request asks for.
+    let orphan = "INSERT INTO orders (product) VALUES (99)";
+    let mut till = Stream::new("till:pw");
+    assert_eq!(till.run(&nodes[1], "PRAGMA foreign_keys = OFF"), "SQLITE_AUTH");
+    till = Stream::new("till:pw");
+    till.options = "/foreign-keys/off";
+    assert_eq!(till.run(&nodes[1], orphan), "SQLITE_AUTH");
+    let defer = "PRAGMA defer_foreign_keys";
+    let script = format!("BEGIN; {defer} = ON; {orphan}; {defer} = OFF; COMMIT");
+    post(&nodes[1], TILL, "/db/execute", &script);
+    assert_eq!(admin(&nodes[0], "SELECT count(*) FROM orders WHERE product = 99"), 0);
+}
+
+#[test]
+fn a_transaction_is_checked_again_after_a_change_of_the_schema_or_of_the_grants() {
+    let (node, desk) = single(&["-limit-lock-idle=100ms"]);
+    admin(&node, "INSERT INTO orders DEFAULT VALUES");
+    for begin in ["BEGIN", "BEGIN CONCURRENT"] {
+        let mut till = Stream::new("till:pw");
+        let copy = "INSERT INTO orders (status) SELECT (SELECT x FROM orders) FROM (SELECT 1 AS x)";
+        till.all(&node, &[begin, copy]);
+        admin(&node, "ALTER TABLE orders ADD COLUMN x DEFAULT 'hidden'");
+        assert_eq!(till.run(&node, "COMMIT"), "SQLITE_BUSY", "{begin}");
+        admin(&node, "ALTER TABLE orders DROP COLUMN x");
+    }
+
+    let mut till = Stream::new("till:pw");
+    till.all(&node, &["BEGIN", "UPDATE orders SET status = 'paid'"]);
+    write_users(&desk, "insert:orders");
+    let read = || post(&node, TILL, "/db/query", "SELECT price FROM products").text();
+    wait("the file is not reloaded", || read().contains("not authorized"));
+    assert_eq!(till.run(&node, "COMMIT"), "SQLITE_BUSY");
+    assert_eq!(admin(&node, "SELECT count(status) FROM orders"), 0);
+}
+
+#[test]
+fn no_statement_reads_a_column_that_is_added_while_it_waits() {
+    let (nodes, _desk) = cluster(&[]);
+    admin(&nodes[0], "INSERT INTO orders DEFAULT VALUES");
+    let value = "SELECT (SELECT x FROM orders) FROM (SELECT 'public' AS x)";
+    let write = format!("INSERT INTO orders (status) {value}");
+    let is_done = AtomicBool::new(false);
+
+    thread::scope(|scope| {
+        for node in &nodes {
+            scope.spawn(|| {
+                while !is_done.load(Ordering::Relaxed) {
+                    assert!(
+                        !post(node, TILL, "/db/query?level=none", value).text().contains("hidden")
+                    );
+                    let text = post(node, TILL, "/db/execute", &write).text();
+                    assert!(
+                        text.contains("rows_affected") || text.contains("select:orders.x"),
+                        "{text}"
+                    );
+                }
+            });
+        }
+        let changes = scope.spawn(|| {
+            for _ in 0..60 {
+                admin(&nodes[0], "ALTER TABLE orders ADD COLUMN x DEFAULT 'hidden'");
+                admin(&nodes[0], "ALTER TABLE orders DROP COLUMN x");
+            }
+        });
+        let result = changes.join();
+        is_done.store(true, Ordering::Relaxed);
+        result.unwrap();
+    });
+    assert_eq!(admin(&nodes[0], "SELECT group_concat(DISTINCT status) FROM orders"), "public");
+}
+
+#[test]
+fn the_tools_work_within_the_grants() {
+    let (node, desk) = single(&[]);
+    fs::write(desk.path("orders.csv"), "product,status\n1,new\n1,paid\n").unwrap();
+    desk.ok(&by("till", "rqsh -c '.import orders.csv orders'"));
+    desk.ok(&by("till", "rqctl load orders.csv --table orders"));
+    desk.ok(&by(
+        "till",
+        "rqsh -c \"BEGIN; UPDATE orders SET status = 'sent' WHERE id = 1; COMMIT\"",
+    ));
+    assert_eq!(admin(&node, "SELECT group_concat(status) FROM orders"), "sent,paid,new,paid");
+
+    for (command, text) in [
+        (".tables", "customers"),
+        (".schema orders", "CREATE TABLE orders"),
+        (".describe orders", "status"),
+        ("SELECT city FROM customers", "Oslo"),
+    ] {
+        desk.expect(&by("analyst", &format!("rqsh -c '{command}'")), 0, text);
+    }
+    desk.expect(&by("analyst", "rqsh -csv -c 'SELECT * FROM orders'"), 0, "4,1,paid");
+    desk.expect(&by("analyst", "rqctl auth check"), 0, "within its grants");
+
+    for (user, command, text) in [
+        ("till", "rqsh -c 'UPDATE products SET price = 0'", "update:products.price"),
+        ("analyst", "rqsh -c 'SELECT * FROM customers'", "select:customers.email"),
+        ("analyst", "rqctl backup create copy.db", "the user needs the permission backup"),
+    ] {
+        let (code, output) = desk.run(&by(user, command));
+        assert!(code != 0 && output.contains(text) && !output.contains("password"), "{output}");
+    }
+}
+
+#[test]
+fn doctor_and_status_report_mistakes_in_the_users_file() {
+    let (node, desk) = single(&[]);
+    write_users(&desk, "select:prodcts,select:orders.totl,select:ORDERS.Id,insert:*");
+    let doctor = || desk.run(&by("admin", "rqctl doctor")).1;
+    wait("the file is not reloaded", || doctor().contains("prodcts"));
+    let findings = doctor();
+    for finding in [
+        r#""select:prodcts" of user "till" names no table or view"#,
+        r#""select:orders.totl" of user "till" names no column"#,
+        r#"the permission load lets user "loader" bypass its grants"#,
+    ] {
+        assert!(findings.contains(finding), "{findings}");
+    }
+    assert_eq!(findings.matches("names no").count(), 2, "{findings}");
+
+    write_users(&desk, "execute,select:orders");
+    let status = || desk.run("rqctl status");
+    wait("the status does not fail", || status().0 != 0);
+    assert!(status().1.contains("has rejected its users file"), "{}", status().1);
+    write_users(&desk, TILL_GRANTS);
+    wait("the status still fails", || status().0 == 0);
+    drop(node);
+}
+
+#[test]
+fn rqctl_writes_no_grant_that_would_not_restrict() {
+    let desk = Desk::new();
+    desk.ok("rqctl user add till --generate --grant select:Orders,insert:orders");
+    desk.expect("rqctl user grant till execute", 2, "remove either execute or those grants");
+    desk.expect("rqctl user grant till insert:orders.id", 2, "only on a whole table");
+    let (code, output) = desk.run("rqctl user revoke till select:orders.id --yes");
+    assert!(code != 0 && output.contains("wider permission"), "{output}");
+    desk.expect("rqctl user revoke till select:orders --yes", 0, "are now: insert:orders");
+}
+
+#[test]
+fn grants_are_denied_until_the_upgrade_is_complete() {
+    let (mut node, desk) = single(&["-stay-compatible=0.11", "-node-id=shop"]);
+    let read = |node: &Node| post(node, TILL, "/db/query", "SELECT price FROM products");
+    let refusal = read(&node);
+    assert_eq!(refusal.status, 401);
+    assert!(refusal.header("X-Rq-Detail").unwrap().contains("node shop runs 0.11 or has"));
+    let (code, output) = desk.run("rqctl status");
+    assert!(code != 0 && output.contains("these nodes delay it: shop"), "{output}");
+
+    node.stop();
+    node.reconfigure(None, &[write_users(&desk, TILL_GRANTS), "-node-id=shop".to_owned()]);
+    node.launch_again();
+    wait("the grants have no effect", || {
+        node.try_connect().is_ok() && read(&node).text().contains("[[10]]")
+    });
+}
+
+#[test]
+fn the_log_names_failed_logins_and_the_users_who_change_the_cluster() {
+    let (nodes, mut desk) = cluster(&[]);
+    for _ in 0..30 {
+        assert_eq!(post(&nodes[1], WRONG_PASSWORD, "/db/query", "SELECT 1").status, 401);
+    }
+    assert_eq!(post(&nodes[1], ANALYST, "/db/execute", "SELECT 1").status, 401);
+    assert!(nodes[1].get("/metrics").text().contains("\nrq_http_failed_logins_total 30\n"));
+    let lines = || nodes[1].log().matches(r#"failed login of user "till" from 127.0.0.1"#).count();
+    wait("no failed login is logged", || lines() > 0);
+    assert!(lines() < 30);
+
+    desk.connect(&nodes[1]);
+    fs::write(desk.path("pw"), "pw").unwrap();
+    let id = nodes[0].get("/status?key=store.cluster_id").json();
+    for command in [
+        &format!("rqctl backup create copy.db && rqctl load copy.db --confirm={id}"),
+        "echo 'DELETE FROM orders;' | rqctl load - --yes",
+        "rqctl history forget --until now --yes",
+        "rqctl node demote 3 --confirm=3",
+        "rqctl node remove 3 --confirm=3",
+    ] {
+        desk.ok(&by("admin", command));
+    }
+    for line in [
+        "joined successfully",
+        "replaced the database",
+        "forget",
+        "node 3 is now",
+        "node 3 removed",
+    ] {
+        wait(&format!("the log names no user for: {line}"), || {
+            let log = nodes.iter().map(Node::log).collect::<String>();
+            log.lines().any(|it| it.contains(line) && it.contains(r#"requested by user "admin""#))
+        });
+    }
+}
