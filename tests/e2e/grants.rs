@@ -325,7 +325,7 @@ fn the_log_names_failed_logins_and_the_users_who_change_the_cluster() {
     for command in [
         &format!("rqctl backup create copy.db && rqctl load copy.db --confirm={id}"),
         "echo 'DELETE FROM orders;' | rqctl load - --yes",
-        "rqctl history forget --until now --yes",
+        "rqctl history forget --until now --confirm=history",
         "rqctl node demote 3 --confirm=3",
         "rqctl node remove 3 --confirm=3",
     ] {
