@@ -77,7 +77,9 @@ impl MountCall {
     /// from writing, nor takes part in running an application.
     pub fn only_reads(&self) -> bool {
         match &self.action {
-            Some(Action::Renew(renewal)) => !renewal.holds_lock && renewal.exclusive_ms == 0,
+            Some(Action::Renew(renewal)) => {
+                !renewal.is_writable && !renewal.holds_lock && renewal.exclusive_ms == 0
+            }
             Some(Action::Confirm(()) | Action::Leave(_)) => true,
             _ => false,
         }
@@ -152,6 +154,9 @@ pub struct Renewal {
     /// The sender's release if that is not supported, otherwise empty. The node that receives the request sets this.
     #[prost(string, tag = "11")]
     pub unsupported_release: String,
+    /// Whether its applications may write. If its user may not, the mount then fails at its start.
+    #[prost(bool, tag = "12")]
+    pub is_writable: bool,
 }
 
 /// The pages of a transaction.

@@ -19,6 +19,7 @@ pub(crate) struct AgentConfig {
     /// The path of the database in the mount.
     pub(crate) database: PathBuf,
     pub(crate) cache: PathBuf,
+    pub(crate) read_only: bool,
     pub(crate) stale_reads: bool,
     pub(crate) has_command: bool,
     pub(crate) exclusive: Option<Duration>,

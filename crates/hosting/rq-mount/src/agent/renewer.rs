@@ -111,6 +111,7 @@ impl Renewer<'_> {
         Renewal {
             wants_read_lease: state.is_ready() && !config.stale_reads && !is_standby,
             holds_lock: state.holds_lock,
+            is_writable: !config.read_only,
             is_ready: state.is_ready() && standing.is_admitted,
             known_writes: current.or_else(|| state.cached_writes.clone()).map(Box::new),
             ..standing.into_renewal(&config.database, config.exclusive)

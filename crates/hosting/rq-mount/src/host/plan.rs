@@ -46,6 +46,7 @@ impl Plan {
             mount: random_id()?,
             database: directory.join(&options.name),
             cache: cache.clone(),
+            read_only: options.read_only,
             stale_reads: options.stale_reads,
             has_command: !options.command.words.is_empty(),
             exclusive: options.exclusive,
