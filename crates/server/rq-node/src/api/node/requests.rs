@@ -13,7 +13,7 @@ use crate::{
     api::node::Inner,
     base::{
         command::tag::Tag,
-        memory::decoded_bytes,
+        memory::{Reservation, decoded_bytes},
         request::{reads_pages, refuse_disallowed, refuse_unlisted_functions},
     },
     replication::rpc::{
@@ -22,7 +22,10 @@ use crate::{
         message::{RpcRequest, TaggedWrite},
         statements::EncodedRequest,
     },
-    serving::read::{ROUND_TIMEOUT, Reads, read_error, routing::RoutedRequest},
+    serving::read::{
+        ROUND_TIMEOUT, Reads, read_error,
+        routing::{ForwardedResults, RoutedRequest},
+    },
 };
 
 /// A request that no longer depends on the leader. Only its own statements can still fail.
@@ -33,8 +36,9 @@ pub struct AcceptedRequest<'a> {
 }
 
 enum Stage<'a> {
-    /// The request went through the log, or the leader has run it. One result for each statement string.
-    Done(Vec<TimedOutcome>),
+    /// The request went through the log, or the leader has run it. One result for each statement string, and
+    /// the memory of a forwarded read.
+    Done(Vec<TimedOutcome>, Option<Reservation>),
     /// The consistency level is met, and the read has not run yet.
     ToRead(&'a Reads, Request),
 }
@@ -53,13 +57,17 @@ impl AcceptedRequest<'_> {
         served_by: Option<String>,
     ) -> Self {
         let served = ServiceReport { level: Level::Strong, index: Some(index), served_by };
-        Self { served, stage: Stage::Done(results) }
+        Self { served, stage: Stage::Done(results, None) }
+    }
+
+    fn from_forwarded(ForwardedResults { results, served, memory }: ForwardedResults) -> Self {
+        Self { served, stage: Stage::Done(results, Some(memory)) }
     }
 
     /// If the last string of a write has failed, the offset in it after the statements that succeeded.
     /// A VACUUM in that string makes the offset meaningless.
     pub fn failed_at(&self) -> Option<usize> {
-        let Stage::Done(results) = &self.stage else { return None };
+        let Stage::Done(results, _) = &self.stage else { return None };
         let last = results.last()?;
         matches!(last.outcome, rq_sql::Outcome::Error(_)).then_some(last.failed_at)
     }
@@ -75,7 +83,7 @@ impl AcceptedRequest<'_> {
     ) -> Result<Option<LongRead>, Error> {
         match self.stage {
             Stage::ToRead(reads, request) => reads.start(request, sink).await,
-            Stage::Done(results) => {
+            Stage::Done(results, _memory) => {
                 for result in &results {
                     result.outcome.replay(result.elapsed, sink);
                 }
@@ -94,7 +102,7 @@ impl AcceptedRequest<'_> {
     ) -> Result<Option<LongRead>, Error> {
         match self.stage {
             Stage::ToRead(reads, request) => reads.long_read(request).map(Some),
-            Stage::Done(_) => self.write_results(sink).await,
+            Stage::Done(..) => self.write_results(sink).await,
         }
     }
 
@@ -104,7 +112,7 @@ impl AcceptedRequest<'_> {
             Stage::ToRead(reads, request) => {
                 reads.long_read(request).map(|read| ResultSource::Read(Box::new(read)))
             }
-            Stage::Done(results) => Ok(ResultSource::Known(results)),
+            Stage::Done(results, _) => Ok(ResultSource::Known(results)),
         }
     }
 
@@ -115,7 +123,7 @@ impl AcceptedRequest<'_> {
     pub async fn collect(self) -> Result<(Vec<TimedOutcome>, ServiceReport), Error> {
         let results = match self.stage {
             Stage::ToRead(reads, request) => reads.collect(request).await?,
-            Stage::Done(results) => results,
+            Stage::Done(results, _) => results,
         };
         Ok((results, self.served))
     }
@@ -225,10 +233,12 @@ impl Inner {
             ClientScope::current().check_delayed_write()?;
         }
 
-        let (results, served) = if request.kind == RequestKind::Query {
-            self.serving.reads.forward(request, leader, attempt).await?
+        let (results, served, memory) = if request.kind == RequestKind::Query {
+            let read = self.serving.reads.forward(request, leader, attempt).await?;
+            (read.results, read.served, Some(read.memory))
         } else {
-            self.forward_write(request, tag, leader, attempt).await?
+            let (results, served) = self.forward_write(request, tag, leader, attempt).await?;
+            (results, served, None)
         };
 
         if turn.is_some() {
@@ -239,7 +249,7 @@ impl Inner {
                 shapes.record_cost(shape, result.elapsed);
             }
         }
-        Ok(AcceptedRequest { served, stage: Stage::Done(results) })
+        Ok(AcceptedRequest { served, stage: Stage::Done(results, memory) })
     }
 
     async fn forward_write(
@@ -315,9 +325,7 @@ impl Node {
             RoutedRequest::ReadHere(read, served) => {
                 return Ok(AcceptedRequest { served, stage: Stage::ToRead(reads, read) });
             }
-            RoutedRequest::ReadElsewhere(results, served) => {
-                return Ok(AcceptedRequest { served, stage: Stage::Done(results) });
-            }
+            RoutedRequest::ReadElsewhere(read) => return Ok(AcceptedRequest::from_forwarded(read)),
             RoutedRequest::ToLeader(request) => request,
         };
         let (memory, consensus) = (&inner.base.memory, &inner.replication.consensus);

@@ -3,15 +3,18 @@
 
 use std::time::Duration;
 
+use prost::Message as _;
+use rq_api::error::Code;
 use rq_sql::{ErrorKind, Outcome};
 
 use super::{LongEntryPolicy, ReadLocation, Reads};
 use crate::{
     Error, Level, Member, Request, RequestKind, ServiceReport, TimedOutcome,
-    base::request::refuse_disallowed,
+    base::{memory::Reservation, request::refuse_disallowed},
     replication::rpc::{
         client::decode_results,
         forward::{Attempt, Route},
+        message::RpcResponse,
         statements::EncodedRequest,
     },
     state_machine::current_entry::LONG_ENTRY,
@@ -20,12 +23,22 @@ use crate::{
 /// A follower forwards linearizable reads once a committed entry has waited for this long.
 const LAG_MAX: Duration = Duration::from_millis(300);
 
+/// The memory that the results of another member take until they are encoded, as a multiple of their size.
+const FORWARDED_RESULT_COPIES: usize = 4;
+
+/// The results of a read that another member has run.
+pub(crate) struct ForwardedResults {
+    pub(crate) results: Vec<TimedOutcome>,
+    pub(crate) served: ServiceReport,
+    pub(crate) memory: Reservation,
+}
+
 /// What [`Reads::try_read`] has done with a request.
 pub(crate) enum RoutedRequest {
     /// The read meets its consistency level on this node, and has not run yet.
     ReadHere(Request, ServiceReport),
     /// Another member has run the read.
-    ReadElsewhere(Vec<TimedOutcome>, ServiceReport),
+    ReadElsewhere(ForwardedResults),
     /// The request goes to the leader, even if that is this node. The leader checks the request.
     ToLeader(Request),
 }
@@ -108,14 +121,25 @@ impl Reads {
         read: &Request,
         member: &Member,
         attempt: &Attempt<'_>,
-    ) -> Result<(Vec<TimedOutcome>, ServiceReport), Error> {
+    ) -> Result<ForwardedResults, Error> {
         self.base.memory.check_forwardable(&read.statements)?;
         let router = &self.replication.router;
         let call = router.call_leader(member, EncodedRequest::new(read).into(), attempt);
 
         // A read may be repeated, so it does not wait for a leader that has been replaced.
         let timeout = self.base.options.leader_response_timeout();
-        decode_results(&member.raft_addr, router.unless_replaced(timeout, call).await?)
+        let response = router.unless_replaced(timeout, call).await?;
+
+        // The other member may have more memory, and send large results faster than they are encoded here.
+        let mut memory = self.base.memory.results.reservation();
+        if let RpcResponse::Results(results) = &response
+            && !memory.grow_to_at_most_all(results.encoded_len() * FORWARDED_RESULT_COPIES)
+        {
+            let message = "too much memory is in use for other responses; try again later";
+            return Err(Error::Refused(Code::Overloaded, message.to_owned()));
+        }
+        let (results, served) = decode_results(&member.raft_addr, response)?;
+        Ok(ForwardedResults { results, served, memory })
     }
 
     /// Whether a request goes to the leader unclassified. A unified request does if this node is
@@ -198,17 +222,17 @@ impl Reads {
     ) -> Option<RoutedRequest> {
         let read = Request { kind: RequestKind::Query, ..read.clone() };
         let attempt = self.replication.router.attempt(route);
-        let (results, served) = self.forward(&read, member, &attempt).await.ok()?;
+        let forwarded = self.forward(&read, member, &attempt).await.ok()?;
 
         // This node may be able to stream a result that is too large to be forwarded.
         let is_too_large = |result: &TimedOutcome| match &result.outcome {
             Outcome::Error(error) => error.kind == ErrorKind::ResultTooLarge,
             Outcome::Empty | Outcome::Done { .. } | Outcome::Rows(_) => false,
         };
-        if results.iter().any(is_too_large) {
+        if forwarded.results.iter().any(is_too_large) {
             return None;
         }
-        Some(RoutedRequest::ReadElsewhere(results, served))
+        Some(RoutedRequest::ReadElsewhere(forwarded))
     }
 
     /// Whether to forward a read that failed here to the leader. Not a linearizable read if there is no leader: it has
