@@ -30,5 +30,5 @@ mod step_mode;
 pub(crate) mod transaction;
 mod tree_versions;
 pub(crate) mod undo;
-mod virtual_tables;
+pub(crate) mod virtual_tables;
 pub(crate) mod writer;

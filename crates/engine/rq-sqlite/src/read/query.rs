@@ -88,7 +88,7 @@ impl<'a> Query<'a> {
 
     /// Whether the query may run an integrity check. That needs a new connection: FTS5 caches the structure of an index
     /// it has read, and would report an index that changed since as damaged.
-    fn checks_integrity(&self) -> bool {
+    pub(super) fn checks_integrity(&self) -> bool {
         let checks = |sql| INTEGRITY_CHECKS.iter().any(|it| mentions(sql, it));
         self.statements.iter().any(|statement| checks(&statement.sql))
     }

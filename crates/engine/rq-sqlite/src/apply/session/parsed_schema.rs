@@ -16,14 +16,12 @@
 
 #![expect(unsafe_code, reason = "calls the functions of sqlite.c")]
 
-use std::{
-    collections::HashSet,
-    ffi::{CString, c_char},
-};
+use std::collections::HashSet;
 
 use rusqlite::{Connection, ffi};
 
 use crate::{
+    apply::virtual_tables,
     connection::name_at,
     error::{LocalKind, SqliteError},
     meter,
@@ -33,7 +31,6 @@ use crate::{
 unsafe extern "C" {
     fn rq_schema_generation(database: *mut ffi::sqlite3) -> i64;
     fn rq_forget_schema_change(database: *mut ffi::sqlite3);
-    fn rq_disconnect(database: *mut ffi::sqlite3, table: *const c_char);
 }
 
 /// What is known of the schema that the connection has parsed.
@@ -54,10 +51,7 @@ pub(super) struct ParsedSchema {
 impl ParsedSchema {
     /// Has a connection that has no schema load it, and connects its virtual tables.
     pub(super) fn load(connection: &Connection) -> Result<Self, SqliteError> {
-        let mut names = connection
-            .prepare("SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0")?;
-        let virtual_tables: Vec<String> =
-            names.query_map([], |row| name_at(row, 0))?.collect::<Result<_, _>>()?;
+        let virtual_tables = virtual_tables::names(connection)?;
         connect(connection, &virtual_tables)?;
 
         Ok(Self {
@@ -89,12 +83,8 @@ impl ParsedSchema {
         let database = unsafe { connection.handle() };
         // SAFETY: the connection is alive and used by this thread.
         unsafe { rq_forget_schema_change(database) };
-        for name in &self.virtual_tables {
-            // The name of a damaged row may not identify its table.
-            let Ok(name) = CString::new(name.as_str()) else { return Ok(false) };
-            // SAFETY: the connection is alive, used by this thread, and runs no statement. The name
-            // outlives the call.
-            unsafe { rq_disconnect(database, name.as_ptr()) };
+        if !virtual_tables::disconnect(connection, &self.virtual_tables) {
+            return Ok(false);
         }
         connect(connection, &self.virtual_tables)?;
         Ok(true)

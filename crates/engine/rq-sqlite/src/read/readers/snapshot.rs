@@ -19,6 +19,7 @@ use super::{
     CancelFlag, IDLE, Pool, PooledConnection, QueryError, Reader, Readers, WaitLimit, cannot_open,
 };
 use crate::{
+    apply::virtual_tables,
     entry::{SessionState, TransactionStep},
     entry_context::EntryContext,
     error::SqliteError,
@@ -249,6 +250,11 @@ impl Snapshot {
             step_allowance: limits.step_allowance,
             ..Query::new(std::slice::from_ref(&step.statement), &limits.rights)
         };
+        // A snapshot cannot take a new connection for such a check.
+        if query.checks_integrity() {
+            let names = virtual_tables::names(&reader.connection).map_err(cannot_open)?;
+            virtual_tables::disconnect(&reader.connection, &names);
+        }
         match self.readers.run_on(reader, &query, sink)? {
             QueryEnd::Done => Ok(()),
             QueryEnd::Yielded => Err(QueryError::Yielded),

@@ -54,6 +54,36 @@ fn a_changed_full_text_index_is_not_reported_as_corrupt() {
 }
 
 #[test]
+fn a_snapshot_does_not_report_a_changed_full_text_index_as_corrupt() {
+    let bare =
+        BareDatabase::with("CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES ('a b')");
+    let limits = crate::ReadLimits {
+        rights: Rights::Unrestricted,
+        deadline: None,
+        cancel: CancelFlag::default(),
+        step_allowance: None,
+    };
+    let check = || {
+        let transcript = crate::Transcript::new(1, crate::SessionState::default(), false);
+        let snapshot = bare.parts.readers.snapshot(&transcript, None, &limits).unwrap().unwrap();
+        let digests = ["PRAGMA integrity_check", "SELECT count(*) FROM f('a')"].map(|sql| {
+            let statement = Statement::new(sql);
+            let step =
+                crate::TransactionStep { statement, clock_ms: 0, seed: [0; 16], ids: vec![] };
+            let mut sink = crate::transcript::Digester::new(None);
+            snapshot.query(step, &limits, &mut sink).unwrap().digest
+        });
+        digests[0]
+    };
+
+    let sound = check();
+    for word in ["c", "d"] {
+        bare.write(&format!("INSERT INTO f VALUES ('{word}')"));
+        assert_eq!(check(), sound, "after {word}");
+    }
+}
+
+#[test]
 fn no_more_connections_than_the_limit_and_waiting_ends_at_the_deadline() {
     let directory = tempfile::tempdir().unwrap();
     let mut options = crate::testing::options_in(&directory);
