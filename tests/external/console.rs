@@ -50,8 +50,11 @@ fn run() {
     cluster.wait_all_ready();
     let leader = cluster.wait_leader();
     let users = tempfile::NamedTempFile::new().unwrap();
-    let reader = r#"[{"username": "reader", "password": "secret", "perms": ["ui", "query"]}]"#;
-    fs::write(users.path(), reader).unwrap();
+    let entries = r#"[
+        {"username": "reader", "password": "secret", "perms": ["ui", "query"]},
+        {"username": "owner", "password": "secret", "perms": ["execute"]},
+        {"username": "analyst", "password": "secret", "perms": ["ui", "select:customers.city"]}]"#;
+    fs::write(users.path(), entries).unwrap();
     let guarded = Node::builder().flags(["-auth", users.path().to_str().unwrap()]).start();
     let output = Command::new("node")
         // The files share the cluster's tables.

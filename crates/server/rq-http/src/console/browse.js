@@ -1,7 +1,7 @@
 // The rows of a table: filtered, sorted, linked along foreign keys, and editable.
 
 import { editCell } from "./cell.js";
-import { make } from "./dom.js";
+import { hint, make } from "./dom.js";
 import { exportBar } from "./export.js";
 import { filterBar, parseFilters, tableLink, whereClause } from "./filters.js";
 import { plural } from "./format.js";
@@ -24,14 +24,47 @@ const LONG = 2000;
 /** Matches the end of a value that was truncated. */
 const TRUNCATED = /… \(\d+ bytes in total\)$/;
 
+/** @param {unknown} error */
+const isRefusal = (error) => error instanceof Error && error.message.startsWith("not authorized");
+
 /**
- * Counts rows. A count that fails or takes too long is undefined.
+ * Counts rows. A count that fails or takes too long is undefined, and one that the user may not see is null.
  * @param {string[]} sources FROM clauses
+ * @returns {Promise<(number | undefined | null)[]>}
  */
 export async function count(sources) {
-  const statements = sources.map((source) => `SELECT count(*) FROM ${source}`);
-  const results = sources.length === 0 ? [] : await query(statements, `&db_timeout=${COUNTING_TIME}`).catch(() => []);
-  return results.map(({ values }) => (values === undefined ? undefined : Number(values[0][0])));
+  if (sources.length === 0) return [];
+  try {
+    const statements = sources.map((source) => `SELECT count(*) FROM ${source}`);
+    const results = await query(statements, `&db_timeout=${COUNTING_TIME}`);
+    return results.map(({ values }) => (values === undefined ? undefined : Number(values[0][0])));
+  } catch (error) {
+    if (!isRefusal(error)) return [];
+    if (sources.length === 1) return [null];
+    // One missing grant refuses the whole request.
+    return (await Promise.all(sources.map((source) => count([source])))).map(([number]) => number);
+  }
+}
+
+/**
+ * Those of a table's columns that the user may read. Throws the refusal if there is none.
+ * @param {string} table
+ * @param {string[]} names
+ */
+async function readable(table, names) {
+  const refusal = (/** @type {string[]} */ columns) =>
+    rows(
+      `SELECT ${columns.map((name) => `${quoted(table)}.${quoted(name)}`).join(", ")} FROM ${quoted(table)} LIMIT 0`,
+    ).then(
+      () => undefined,
+      (error) => (isRefusal(error) ? error : undefined),
+    );
+  const ofAll = await refusal(names);
+  if (ofAll === undefined) return names;
+
+  const refusals = await Promise.all(names.map((name) => refusal([name])));
+  if (!refusals.includes(undefined)) throw ofAll;
+  return names.filter((_, at) => refusals[at] === undefined);
 }
 
 /**
@@ -40,12 +73,18 @@ export async function count(sources) {
  * @param {URLSearchParams} parameters its filters
  */
 export async function browse(table, parameters) {
-  const [[columns], references] = await Promise.all([schema.columns([table]), schema.references(table.name)]);
-  if (columns instanceof Error) throw columns;
+  const [[declared], references] = await Promise.all([schema.columns([table]), schema.references(table.name)]);
+  if (declared instanceof Error) throw declared;
+
+  const allKeys = rowKeys(table, declared);
+  const granted = await readable(table.name, [...new Set([...declared.map(({ name }) => name), ...allKeys.flat()])]);
+  const columns = declared.filter(({ name }) => granted.includes(name));
+  const keys = allKeys.filter((key) => key.every((name) => granted.includes(name)));
+  const hidden = declared.length - columns.length;
+
   const names = columns.map(({ name }) => name);
   const filters = parseFilters(parameters, names);
   const from = quoted(table.name) + whereClause(table.name, filters);
-  const keys = rowKeys(table, columns);
   const selected = [...names.map(shortened), ...keys.flat().map((key) => `${quoted(table.name)}.${quoted(key)}`)];
   const total = make("span", { className: "hint" });
   const orderKey = `order of ${table.name}`;
@@ -58,8 +97,9 @@ export async function browse(table, parameters) {
 
   async function recount() {
     const [shown, all] = await count(filters.length === 0 ? [from] : [from, quoted(table.name)]);
-    if (shown === undefined) return;
-    total.textContent = all === undefined ? plural(shown, "row") : `${shown.toLocaleString()} of ${plural(all, "row")}`;
+    if (typeof shown !== "number") return;
+    total.textContent =
+      typeof all !== "number" ? plural(shown, "row") : `${shown.toLocaleString()} of ${plural(all, "row")}`;
   }
 
   const edit = async (/** @type {Value[]} */ row, /** @type {number | undefined} */ column) => {
@@ -104,7 +144,8 @@ export async function browse(table, parameters) {
   recount();
   return [
     make("h2", {}, table.name, " ", total),
-    structure(table.name, columns, references),
+    structure(table.name, declared, references),
+    ...(hidden === 0 ? [] : [hint(`Your grants hide ${plural(hidden, "column")}.`)]),
     filterBar(table.name, names, filters),
     content,
     exportBar(table.name, () => rows(`SELECT ${names.map(quoted).join(", ")} FROM ${ordered()}`)),

@@ -48,7 +48,9 @@ export async function show(path, parameters) {
     fill(list, items.length > 0 ? make("ul", {}, ...items) : hint("No tables yet"));
     const counted = all.filter(({ type }) => type !== "view");
     count(counted.map((table) => quoted(table.name))).then((numbers) => {
-      for (const [at, { label }] of counted.entries()) label.textContent = numbers[at]?.toLocaleString() ?? "many";
+      for (const [at, { label }] of counted.entries()) {
+        label.textContent = numbers[at] === null ? "no grant" : (numbers[at]?.toLocaleString() ?? "many");
+      }
     });
     const known = all.find((table) => table.name === name);
     if (known !== undefined) fill(place, ...(await browse(known, parameters)));
