@@ -163,6 +163,18 @@ fn a_refused_statement_leaves_its_transaction_open() {
 }
 
 #[test]
+fn a_transaction_may_write_after_a_pragma_that_the_permission_query_allows() {
+    let (node, desk) = single(&[]);
+    write_users(&desk, "query,insert:orders");
+    let read = || post(&node, TILL, "/db/query", "SELECT email FROM customers").text();
+    wait("the file is not reloaded", || !read().contains("not authorized"));
+
+    let mut till = Stream::new("till:pw");
+    till.all(&node, &["BEGIN", "PRAGMA page_count", "INSERT INTO orders DEFAULT VALUES", "COMMIT"]);
+    assert_eq!(admin(&node, "SELECT count(*) FROM orders"), 1);
+}
+
+#[test]
 fn a_transaction_is_checked_again_after_a_change_of_the_schema_or_of_the_grants() {
     let (node, desk) = single(&["-limit-lock-idle=100ms"]);
     admin(&node, "INSERT INTO orders DEFAULT VALUES");

@@ -11,7 +11,7 @@ use std::{
     ptr,
 };
 
-use rq_sql::sqlite_messages::missing_function;
+use rq_sql::sqlite_messages::{missing_collation, missing_function};
 use rq_sql::{
     quote_identifier,
     schema::ObjectKind,
@@ -193,8 +193,32 @@ fn check_expressions(definition: &str) -> Vec<&str> {
     tokens(definition).filter(|token| token.is_word("CHECK")).filter_map(expression).collect()
 }
 
+/// Compiles a statement, and gives each function and collation that it lacks a placeholder. The
+/// connection must hold no rows.
+pub(crate) fn with_placeholders<T>(
+    connection: &Connection,
+    compile: impl Fn() -> Result<T, SqliteError>,
+) -> Result<T, SqliteError> {
+    let mut seen = Vec::new();
+    loop {
+        let error = match compile() {
+            Err(error) if !seen.contains(&error.message) => error,
+            result => return result,
+        };
+        if let Some(name) = missing_function(&error.message) {
+            let flags = FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
+            connection.create_scalar_function(name, -1, flags, |_| Ok(Null))?;
+        } else if let Some(name) = missing_collation(&error.message) {
+            add_placeholder_collation(connection, name);
+        } else {
+            return Err(error);
+        }
+        seen.push(error.message);
+    }
+}
+
 /// Lets statements that use a collation compile. They must not be run.
-pub(super) fn add_placeholder_collation(connection: &Connection, name: &str) {
+fn add_placeholder_collation(connection: &Connection, name: &str) {
     extern "C" fn equal(
         _: *mut c_void,
         _: c_int,

@@ -2,15 +2,14 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use rq_sql::sqlite_messages::{missing_collation, missing_function};
 use rq_sql::{
     quote_identifier,
     schema::{ObjectKind, SchemaObject},
     token::tokens,
 };
-use rusqlite::{Connection, config::DbConfig, functions::FunctionFlags, types::Null};
+use rusqlite::{Connection, config::DbConfig};
 
-use crate::{copy::missing::add_placeholder_collation, error::SqliteError};
+use crate::{copy::missing::with_placeholders, error::SqliteError};
 
 /// How many objects should share a model. SQLite scans the whole schema for each object that it
 /// creates, so the time to build a model grows with the square of its size.
@@ -188,22 +187,7 @@ impl SchemaModel {
     }
 
     fn compile(&self, sql: &str) -> Result<(), SqliteError> {
-        let mut seen = Vec::new();
-        while let Err(error) = self.0.prepare(sql).map_err(SqliteError::from) {
-            if seen.contains(&error.message) {
-                return Err(error);
-            }
-            if let Some(name) = missing_function(&error.message) {
-                let flags = FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
-                self.0.create_scalar_function(name, -1, flags, |_| Ok(Null))?;
-            } else if let Some(name) = missing_collation(&error.message) {
-                add_placeholder_collation(&self.0, name);
-            } else {
-                return Err(error);
-            }
-            seen.push(error.message);
-        }
-        Ok(())
+        with_placeholders(&self.0, || Ok(self.0.prepare(sql).map(drop)?))
     }
 }
 

@@ -7,7 +7,10 @@ use std::{
     sync::Arc,
 };
 
-use rq_sql::grants::{Privilege, TableGrants};
+use rq_sql::{
+    grants::{Privilege, TableGrants},
+    sqlite_messages,
+};
 use rusqlite::hooks::{AuthAction, Authorization};
 
 use super::{Catalog, catalog::TableKind, text};
@@ -40,6 +43,8 @@ pub(super) struct Judge {
     enforces_foreign_keys: bool,
     /// The columns of the tables that were added to the model.
     columns: HashMap<String, BTreeSet<String>>,
+    /// Whether the user's text may name the rowid as `oid` or `_rowid_`.
+    pub(super) has_rowid_alias: bool,
     /// For the user's statement that is being compiled: the privileges by which it writes to each
     /// table, or the first refusal. `None` while the model is being built.
     verdict: Option<Result<WrittenTables, String>>,
@@ -58,6 +63,7 @@ impl Judge {
             grants: Arc::clone(grants),
             enforces_foreign_keys,
             columns: HashMap::new(),
+            has_rowid_alias: false,
             verdict: None,
         }
     }
@@ -184,21 +190,25 @@ impl Judge {
             if is_public && privilege == Privilege::Select {
                 return Ok(());
             }
-            let permission = if privilege == Privilege::Select { "query" } else { "execute" };
-            return Err(format!("{table} needs the permission {permission}; no grant covers it"));
+            return Err(match privilege {
+                Privilege::Select => text::beyond_grants(table),
+                _ => format!("{table} needs the permission execute; no grant covers it"),
+            });
         };
 
+        // SQLite reports a column named `ROWID` like the rowid. Only an alias can then name the latter.
+        let is_rowid = column == Some(HIDDEN_ROWID)
+            && (self.has_rowid_alias
+                || !self.columns.get(table).is_some_and(|columns| columns.contains("rowid")));
+
         // In the real schema a view has no rowid, so that name would refer to an outer table.
-        if known.kind == TableKind::View && column == Some(HIDDEN_ROWID) {
+        if known.kind == TableKind::View && is_rowid {
             return Err(format!("the view {table} has no rowid"));
         }
 
         // The functions of a virtual table can read all its columns.
-        let column = match column {
-            Some(HIDDEN_ROWID) | None => None,
-            Some(_) if known.kind == TableKind::Virtual => None,
-            Some(column) => Some(column.to_ascii_lowercase()),
-        };
+        let needs_whole_table = is_rowid || known.kind == TableKind::Virtual;
+        let column = if needs_whole_table { None } else { column.map(str::to_ascii_lowercase) };
         let privilege_name = privilege.name();
         match column {
             None if self.grants.covers_table(privilege, table) => Ok(()),
@@ -210,11 +220,16 @@ impl Judge {
 
     /// The refusal behind an error of SQLite, if the model lacks a table only because it is not granted.
     pub(super) fn explain_missing_table(&self, message: &str, sql: &str) -> Option<String> {
-        let name = message.strip_prefix("no such table: ")?.to_ascii_lowercase();
-        let table = name.strip_prefix("main.").unwrap_or(&name);
-        self.catalog.table(table)?;
-        self.require(text::privilege_for(sql, table), table, None).err()
+        let table = missing_table(message)?;
+        self.catalog.table(&table)?;
+        self.require(text::privilege_for(sql, &table), &table, None).err()
     }
+}
+
+/// The table that an error of SQLite calls missing, as the catalog names it.
+pub(super) fn missing_table(message: &str) -> Option<String> {
+    let name = sqlite_messages::missing_table(message)?.to_ascii_lowercase();
+    Some(name.strip_prefix("main.").unwrap_or(&name).to_owned())
 }
 
 /// Whether a table is one of SQLite's own, such as `sqlite_sequence`.
@@ -228,5 +243,5 @@ fn call(function: &str) -> Result<(), String> {
     if is_allowed {
         return Ok(());
     }
-    Err(format!("{function}() needs the permission query or execute; no grant covers it"))
+    Err(text::beyond_grants(&format!("{function}()")))
 }

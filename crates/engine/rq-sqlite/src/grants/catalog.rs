@@ -91,6 +91,13 @@ impl Catalog {
         })
     }
 
+    /// The other tables that the definition of a virtual table names.
+    pub(super) fn sources_of<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        let table = self.table(name).filter(|table| table.kind == TableKind::Virtual);
+        let named = table.into_iter().flat_map(|table| self.named_in(&table.definition));
+        named.filter(move |source| *source != name)
+    }
+
     /// The virtual tables that may own a table with this name as one of their shadow tables.
     pub(super) fn possible_owners<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         let prefixes = name.match_indices('_').map(|(position, _)| &name[..position]);

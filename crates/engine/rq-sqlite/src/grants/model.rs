@@ -12,19 +12,21 @@ use std::{
 };
 
 use rq_sql::{
-    Origin, SqlError, foreign_keys::drop_exception_length, grants::TableGrants, quote_identifier,
+    Origin, SqlError, classify::mentions, foreign_keys::drop_exception_length, grants::TableGrants,
+    quote_identifier,
 };
 use rq_sync::lock;
 use rusqlite::{Connection, ffi};
 
 use super::{
     Catalog,
-    actions::{Judge, is_internal},
-    catalog::TableKind,
+    actions::{Judge, is_internal, missing_table},
+    catalog::{Table, TableKind},
     refusal, text,
 };
 use crate::{
     connection::{self, name_at},
+    copy::missing::with_placeholders,
     error::SqliteError,
     hooks,
     memory::{self, LoweredLimit},
@@ -45,6 +47,8 @@ pub(super) struct Model {
     judge: Arc<Mutex<Judge>>,
     /// The tables that [`Self::add`] has created, or is creating.
     added: HashSet<String>,
+    /// Why some of them could not be created, such as a view of a table that was dropped.
+    failures: HashMap<String, String>,
     is_intact: bool,
 }
 
@@ -68,6 +72,7 @@ impl Model {
             enforces_foreign_keys,
             judge,
             added: HashSet::new(),
+            failures: HashMap::new(),
             is_intact: true,
         })
     }
@@ -90,10 +95,10 @@ impl Model {
         for name in catalog.named_in(sql) {
             self.add(name).map_err(|error| {
                 self.is_intact = false;
-                let message = format!("cannot check the grants on {name}: {}", error.message);
-                SqliteError { message, ..error }.into_sql_error(Origin::Read)
+                error.into_sql_error(Origin::Read)
             })?;
         }
+        lock(&self.judge).has_rowid_alias = mentions(sql, "oid") || mentions(sql, "_rowid_");
 
         // SQLite decides where a statement ends, as it does when it runs the text.
         let mut text = SqlText::new(sql);
@@ -129,7 +134,7 @@ impl Model {
             Err(error) if let Some(reason) = judge.explain_missing_table(&error.message, rest) => {
                 return Err(refusal(&reason));
             }
-            compiled => compiled,
+            compiled => compiled.map_err(|error| self.explain_failure(error)),
         };
         let compiled = compiled.map_err(|error| {
             self.is_intact &= error.primary() == ffi::SQLITE_ERROR;
@@ -146,7 +151,15 @@ impl Model {
         Ok(compiled.tail)
     }
 
-    /// Creates a table of the catalog, unless it exists or the user has no grant on it.
+    /// Replaces the error for a missing table by the reason why it could not be created.
+    fn explain_failure(&self, error: SqliteError) -> SqliteError {
+        let failure = missing_table(&error.message).and_then(|it| self.failures.get_key_value(&it));
+        let Some((name, cause)) = failure else { return error };
+        SqliteError { message: format!("cannot check the grants on {name}: {cause}"), ..error }
+    }
+
+    /// Creates a table of the catalog, unless it exists or the user has no grant on it. If its
+    /// definition does not work, the table is left out: the name may only be a string of the text.
     fn add(&mut self, name: &str) -> Result<(), SqliteError> {
         if self.added.contains(name) || is_internal(name) || !self.grants.applies_to(name) {
             return Ok(());
@@ -155,18 +168,44 @@ impl Model {
         let Some(table) = catalog.table(name) else { return Ok(()) };
         self.added.insert(name.to_owned());
 
-        // A virtual table creates its shadow tables itself, and may take its columns from another table.
+        // A virtual table creates its shadow tables itself, except one that it is told to use.
         for owner in catalog.possible_owners(name) {
-            self.add(owner)?;
-        }
-        if table.kind == TableKind::Virtual {
-            for source in catalog.named_in(&table.definition) {
-                self.add(source)?;
+            if catalog.sources_of(owner).all(|source| source != name) {
+                self.add(owner)?;
             }
         }
 
+        // It may take its columns from another table. Without a grant, that one does not stay.
+        let mut temporary = Vec::new();
+        for source in catalog.sources_of(name) {
+            self.add(source)?;
+            if let Some(table) = catalog.table(source)
+                && !self.added.contains(source)
+                && table.kind != TableKind::Virtual
+                && columns_of(&self.connection, source)?.is_empty()
+            {
+                drop(self.create(source, table));
+                temporary.push(source);
+            }
+        }
+
+        match self.create(name, table) {
+            Ok(columns) => lock(&self.judge).add_columns(name, &columns),
+            Err(error) if error.primary() == ffi::SQLITE_ERROR => {
+                self.failures.insert(name.to_owned(), error.message);
+                temporary.push(name);
+            }
+            Err(error) => return Err(error),
+        }
+        temporary.into_iter().try_for_each(|name| {
+            run(&self.connection, &format!("DROP TABLE IF EXISTS {}", quote_identifier(name)))
+        })
+    }
+
+    /// Creates a table with its indexes, and returns its columns.
+    fn create(&self, name: &str, table: &Table) -> Result<Vec<String>, SqliteError> {
         if table.kind == TableKind::View {
-            let columns = view_columns(&catalog, name)?;
+            let columns = view_columns(&self.catalog, name)?;
             let columns: Vec<_> = columns.iter().map(|column| quote_identifier(column)).collect();
             let sql = format!("CREATE TABLE {} ({})", quote_identifier(name), columns.join(", "));
             run(&self.connection, &sql)?;
@@ -176,10 +215,7 @@ impl Model {
         for index in &table.indexes {
             run(&self.connection, index)?;
         }
-
-        let columns = columns_of(&self.connection, name)?;
-        lock(&self.judge).add_columns(name, &columns);
-        Ok(())
+        columns_of(&self.connection, name)
     }
 }
 
@@ -226,5 +262,6 @@ fn columns_of(connection: &Connection, table: &str) -> Result<Vec<String>, Sqlit
 
 /// Runs only the first statement of a definition, which is all that SQLite reads of it.
 fn run(connection: &Connection, definition: &str) -> Result<(), SqliteError> {
-    PreparedStatement::internal(connection, definition)?.step().map(drop)
+    let compile = || PreparedStatement::internal(connection, definition);
+    with_placeholders(connection, compile)?.step().map(drop)
 }

@@ -8,7 +8,10 @@ use rq_sql::{
 };
 use rusqlite::{Connection, types::Value};
 
+use super::{CatalogReader, GrantChecker};
 use crate::{
+    copy::missing::with_placeholders,
+    memory::{Account, Charge},
     prng::mix,
     read::query::Query,
     testing::{BareDatabase, collect, plain_connection},
@@ -32,13 +35,22 @@ const SCHEMA: &str = r#"
     CREATE VIRTUAL TABLE private_search USING fts5 (title, body);
     CREATE VIEW titles AS SELECT search.* FROM search, cities;
     CREATE VIRTUAL TABLE boxes USING rtree (id, low, high);
-    CREATE TABLE jsonb_each (key, email);"#;
+    CREATE TABLE jsonb_each (key, email);
+    CREATE TABLE messages (ROWID, email);
+    CREATE TABLE dropped (id);
+    CREATE VIEW broken AS SELECT * FROM dropped;
+    DROP TABLE dropped;
+    CREATE TABLE documents (body, email);
+    CREATE VIRTUAL TABLE words USING fts4 (content=documents);
+    CREATE TABLE pages_content (body);
+    CREATE VIRTUAL TABLE pages USING fts4 (content=pages_content);"#;
 
 const GRANTS: &str = "\
     select:products select:customers.id select:customers.city update:customers.city insert:orders \
     select:orders.id select:orders.code update:orders.status select:tags.name select:notes insert:notes \
     update:notes delete:notes insert:slots insert:audited delete:audited select:unnamed.name \
-    select:cities select:search insert:search select:private_search.title select:titles";
+    select:cities select:search insert:search select:private_search.title select:titles \
+    select:messages.rowid select:broken select:words select:pages select:pages_content";
 
 /// Each line is a statement, and a part of its refusal if it has one.
 const CASES: &str = r#"
@@ -56,6 +68,13 @@ const CASES: &str = r#"
     SELECT rowid FROM tags => select:tags
     SELECT count(*), max(city) FROM cities
     SELECT title FROM titles
+    SELECT rowid FROM messages
+    SELECT oid FROM messages => select:messages
+    SELECT * FROM products WHERE name = 'broken'
+    SELECT * FROM broken => cannot check the grants on broken: no such table
+    SELECT body FROM words
+    SELECT 1 FROM documents => select:documents
+    SELECT * FROM pages_content, pages
     SELECT (SELECT rowid FROM cities) FROM tags => has no rowid
     WITH cities AS (SELECT email FROM customers) SELECT * FROM cities => select:customers.email
     WITH c AS (SELECT 1) SELECT count(*) FROM c FULL JOIN (SELECT 2) AS d
@@ -151,6 +170,25 @@ fn a_grant_on_all_tables_covers_neither_the_schema_nor_the_pages() {
     {
         assert!(check(sql).is_err(), "{sql}");
     }
+}
+
+#[test]
+fn a_table_that_needs_the_functions_of_its_application_can_be_read() {
+    let connection = Connection::open_in_memory().unwrap();
+    let definitions = [
+        "CREATE TABLE names (id, name COLLATE LOCALIZED CHECK (is_name(name)), email)",
+        "CREATE INDEX by_sound ON names (sound(name))",
+    ];
+    for sql in definitions {
+        with_placeholders(&connection, || Ok(connection.execute_batch(sql)?)).unwrap();
+    }
+    let checker = GrantChecker::new(false);
+    let catalog = CatalogReader::default().pin(&connection, &checker).unwrap();
+    let _account = Account::open(Charge::Held);
+    let check = |sql| checker.check(&catalog, &grants("select:names.id"), None, [sql]);
+
+    assert_eq!(check("SELECT id FROM names"), Ok(()));
+    assert!(check("SELECT email FROM names").is_err());
 }
 
 #[test]

@@ -92,7 +92,15 @@ pub(super) fn check_pragma(
     if is_allowed {
         return Ok(());
     }
-    Err(format!("PRAGMA {name} needs the permission query or execute; no grant covers it"))
+    Err(beyond_grants(&format!("PRAGMA {name}")))
+}
+
+/// The refusal of a table, function or PRAGMA for which there is no grant.
+pub(super) fn beyond_grants(subject: &str) -> String {
+    format!(
+        "{subject} needs the permission query or, in a request or transaction that writes, execute; \
+         no grant covers it"
+    )
 }
 
 /// Whether a PRAGMA may be read, also as a table.

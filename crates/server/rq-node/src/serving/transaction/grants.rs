@@ -7,6 +7,7 @@
 use rq_sql::{
     Rights,
     access::{Access, access},
+    classify::{Kind, kind},
 };
 use rq_sqlite::{QueryError, Readers, SessionState, Transcript};
 
@@ -46,7 +47,12 @@ pub(super) fn check_transcript(
     // The permission `query` allows any read. Revalidation fails if one of them writes.
     let texts = transcript.steps().iter().filter_map(|record| {
         let sql = record.step.statement.sql.as_str();
-        let is_covered = grants.has_query && !record.has_effect && access(sql) == Access::Query;
+        let is_read = match access(sql) {
+            Access::Query => !record.has_effect,
+            Access::Other => matches!(kind(sql), Kind::Pragma { has_argument: false, .. }),
+            Access::Write => false,
+        };
+        let is_covered = grants.has_query && is_read;
         (!is_covered).then_some(sql)
     });
     readers.check(grants, Some(transcript.session), texts).map_err(|error| match error {
