@@ -170,7 +170,9 @@ fn a_transaction_may_write_after_a_pragma_that_the_permission_query_allows() {
     wait("the file is not reloaded", || !read().contains("not authorized"));
 
     let mut till = Stream::new("till:pw");
-    till.all(&node, &["BEGIN", "PRAGMA page_count", "INSERT INTO orders DEFAULT VALUES", "COMMIT"]);
+    till.all(&node, &["BEGIN"]);
+    assert_eq!(till.run(&node, "PRAGMA freelist_count"), "0");
+    till.all(&node, &["INSERT INTO orders DEFAULT VALUES", "COMMIT"]);
     assert_eq!(admin(&node, "SELECT count(*) FROM orders"), 1);
 }
 
