@@ -87,13 +87,41 @@ pub fn is_rounded(number: &str) -> bool {
     if number.len() <= 15 && !number.contains(['e', 'E']) {
         return false;
     }
-    let digits = |number: &str| {
-        let mantissa = number.split(['e', 'E']).next().unwrap_or_default();
-        mantissa.replace(['.', '-', '+'], "").trim_matches('0').to_owned()
-    };
-    number
-        .parse()
-        .is_ok_and(|real: f64| real.is_finite() && digits(&format!("{real:e}")) != digits(number))
+    number.parse().is_ok_and(|real: f64| {
+        real.is_finite()
+            && digits(&format!("{real:e}")) != digits(number)
+            && !is_printed_real(number, real)
+    })
+}
+
+/// Whether a number is `real` as a program prints it with 17 to 20 digits, as `sqlite3` does. Those
+/// digits come from the REAL, so storing it loses none.
+fn is_printed_real(number: &str, real: f64) -> bool {
+    const WIDTH: usize = 24;
+
+    let given = digits(number);
+    let exact = digits(&format!("{real:.*e}", WIDTH - 1));
+    if given == exact {
+        return true;
+    }
+
+    // An amount has few decimal places, and a REAL with a short expansion is printed exactly.
+    let places = number.split_once('.').map_or(0, |(_, places)| places.len());
+    if places <= 4 || exact.len() <= 15 || given.len() > 20 {
+        return false;
+    }
+
+    // Printers round twice, or compute with about 19 digits.
+    let scaled = |digits: &str| format!("{digits:0<WIDTH$}").parse::<u128>().unwrap_or_default();
+    let last_place = scaled(&format!("{:0>1$}", 1, given.len()));
+    let tolerance = (last_place * 56 / 100).max(scaled(&exact) / 4_000_000_000_000_000_000);
+    scaled(&given).abs_diff(scaled(&exact)) <= tolerance
+}
+
+/// The significant digits of a number in SQL notation.
+fn digits(number: &str) -> String {
+    let mantissa = number.split(['e', 'E']).next().unwrap_or_default();
+    mantissa.replace(['.', '-', '+'], "").trim_matches('0').to_owned()
 }
 
 /// Converts a number to SQL notation, given its decimal separator. Thousands may be grouped by the given character or a
@@ -143,6 +171,31 @@ fn thousands(text: &str, between: char) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_real_that_was_printed_with_many_digits_is_not_rounded() {
+        for printed in [
+            "0.33333333333333332",
+            "0.10000000000000001",
+            "19.989999999999998436",
+            "100.09999999999999431",
+            "-1.2340000000000000437e-05",
+            "1234567890123456.75",
+        ] {
+            assert!(!is_rounded(printed), "{printed}");
+        }
+        for amount in [
+            "1.0000000000000001",
+            "5.000000000000000001",
+            "0.123456789012345678901",
+            "1234567890.123456789",
+            "999999999999999.87",
+            "12345678901234567.89",
+            "1.23456e-400",
+        ] {
+            assert!(is_rounded(amount), "{amount}");
+        }
+    }
 
     #[test]
     fn localized_numbers_are_parsed_or_reported_as_ambiguous() {
