@@ -6,6 +6,8 @@ use rq_tests::{Node, Random, RandomTable, binaries};
 use serde_json::json;
 use tempfile::TempDir;
 
+use crate::desk::Desk;
+
 /// A node, and a directory for files.
 pub(crate) struct Place {
     pub(crate) node: Node,
@@ -318,7 +320,7 @@ fn exports_load_back_with_the_same_values_and_types() {
 
 #[test]
 fn amounts_of_money_become_text_with_a_note() {
-    let mut desk = crate::desk::Desk::new();
+    let mut desk = Desk::new();
     let node = Node::start();
     desk.connect(&node);
     fs::write(desk.path("p.csv"), "id,price\n1,$12.50\n2,5 €\n").unwrap();
@@ -393,4 +395,47 @@ fn the_widest_rows_are_imported_and_updated() {
         let sums = place.node.rows("SELECT sum(column_0), sum(column_1999) FROM t");
         assert_eq!(json!(sums), json!([[190, 20 * value]]));
     }
+}
+
+#[test]
+fn a_second_import_adds_no_row_and_searches_only_for_rows_that_no_index_covers() {
+    let (node, mut desk) = (Node::start(), Desk::new());
+    desk.connect(&node);
+    let rows: Vec<_> = (0..200).map(|number| format!("User{number}@example.com,1\n")).collect();
+    fs::write(desk.path("a.csv"), format!("email,active\n{}none,0\n,1\n", rows.concat())).unwrap();
+
+    for index in [
+        "(lower(email))",
+        "(nullif(email, 'none') COLLATE NOCASE, /* why */ active)",
+        "(email) WHERE t.active = 1 AND deleted IS NULL -- why",
+        "(email) WHERE active <> 0",
+    ] {
+        let schema = [
+            "DROP TABLE IF EXISTS t".to_owned(),
+            "CREATE TABLE t (email TEXT, active INT, deleted)".to_owned(),
+            format!("CREATE UNIQUE INDEX i ON t {index}"),
+        ];
+        node.execute(&json!(schema).to_string());
+        for _ in 0..2 {
+            desk.ok("rqctl load a.csv --table t --existing skip");
+            assert_eq!(node.value("SELECT count(*) FROM t"), 202, "{index}");
+        }
+    }
+
+    // A search for every row would scan 200 tables of 100 rows on average, in each import.
+    let statements = node.get("/db/statements").json();
+    let statements = statements["statements"].as_array().unwrap();
+    let scanned: u64 = statements.iter().map(|it| it["scanned_rows"].as_u64().unwrap()).sum();
+    assert!(scanned < 10_000, "{statements:?}");
+}
+
+#[test]
+fn reals_that_sqlite3_has_printed_stay_numbers() {
+    let (node, mut desk) = (Node::start(), Desk::new());
+    desk.connect(&node);
+    let query = "SELECT column1 AS price FROM (VALUES (19.99), (100.1), (9.5), (1.0 / 3))";
+    desk.ok(&format!(
+        "sqlite3 -json :memory: '{query}' > a.json; rqctl load a.json --table t --create"
+    ));
+    assert_eq!(node.value("SELECT max(price) FROM t"), 100.1);
 }

@@ -14,7 +14,7 @@ use rq_sql::{
 };
 use rq_terminal::failure::{Exit, Failure};
 
-use super::table::Table;
+use super::table::{Column, Kind, Table};
 use crate::cli::Existing;
 
 /// The name under which the primary key is listed.
@@ -29,6 +29,8 @@ pub(super) struct Keys {
     required: Vec<String>,
     /// The keys that can let equal rows pass: indexes with a WHERE clause or an expression.
     partial: BTreeSet<String>,
+    /// For such an index, the condition under which it keeps a row from being inserted twice.
+    coverage: Vec<String>,
     /// The column that gets a new row ID in place of NULL.
     rowid: Option<String>,
     /// Whether the database has `sqlite_sequence`.
@@ -46,6 +48,8 @@ impl Keys {
                    SELECT 'sequences', '', '', 0 FROM sqlite_schema WHERE name = 'sqlite_sequence' UNION ALL \
                    SELECT 'required', '', name, 0 FROM pragma_table_info(?1) WHERE \"notnull\" AND NOT pk AND dflt_value IS NULL UNION ALL \
                    SELECT 'default', name, dflt_value, 0 FROM pragma_table_info(?1) WHERE dflt_value IS NOT NULL UNION ALL \
+                   SELECT 'index', l.name, s.sql, 0 FROM pragma_index_list(?1) l, sqlite_schema s \
+                   WHERE s.name = l.name AND l.\"unique\" AND s.sql NOT NULL UNION ALL \
                    SELECT iif(i.name IS NULL, 'expression', 'key'), l.name, \
                    coalesce(i.name, (SELECT substr(sql, instr(sql, '(')) FROM sqlite_schema WHERE name = l.name)), \
                    l.partial OR i.name IS NULL \
@@ -56,6 +60,7 @@ impl Keys {
     /// Describes the keys of a table, given the rows of [`Self::query`].
     pub(super) fn new(table: &Table, rows: Vec<Vec<Cell>>) -> Self {
         let mut found = Self::default();
+        let mut definitions = Vec::new();
         for row in rows {
             let Ok([Cell::Text(what), Cell::Text(name), Cell::Text(text), is_partial]) =
                 <[Cell; 4]>::try_from(row)
@@ -70,6 +75,7 @@ impl Keys {
                 "rowid" => found.rowid = Some(text),
                 "sequences" => found.has_sequences = true,
                 "required" => found.required.push(text),
+                "index" => definitions.push((name, text)),
                 "default" => drop(found.defaults.insert(name, text)),
                 _ => {
                     let words = tokens(&text).take_while(|token| !token.is_word("where"));
@@ -80,6 +86,9 @@ impl Keys {
             }
         }
         found.keys.retain(|_, columns| !columns.is_empty());
+
+        definitions.retain(|(name, _)| found.partial.contains(name));
+        found.coverage = definitions.iter().filter_map(|(_, sql)| coverage_of(sql)).collect();
         found
     }
 
@@ -139,7 +148,38 @@ impl Keys {
             tests.push(format!("{name} IS {value} COLLATE BINARY"));
         }
         let name = quote_identifier(&table.name);
-        format!("NOT EXISTS (SELECT 1 FROM {name} WHERE {})", conjunction(&tests))
+        let search = format!("NOT EXISTS (SELECT 1 FROM {name} WHERE {})", conjunction(&tests));
+
+        // That search may read the whole table, so it is left to rows that no index would reject.
+        let covered = self.coverage.iter().filter_map(|it| self.evaluate(it, table, values));
+        covered.rfold(search, |rest, covered| format!("CASE WHEN {covered} THEN 1 ELSE {rest} END"))
+    }
+
+    /// A subquery for the value of `condition` on the new row; `None` if it needs a value that only
+    /// the insert determines.
+    fn evaluate(
+        &self,
+        condition: &str,
+        table: &Table,
+        values: &[(&str, String)],
+    ) -> Option<String> {
+        let names = || tokens(condition).filter_map(|token| token.name());
+        if names().any(|name| table.computed.iter().any(|it| it.eq_ignore_ascii_case(&name))) {
+            return None;
+        }
+
+        let named = names().filter_map(|name| table.position(&name));
+        let mut row = vec!["1".to_owned()];
+        for column in named.collect::<BTreeSet<_>>().into_iter().map(|at| &table.columns[at]) {
+            let value = match values.iter().find(|(name, _)| *name == column.name) {
+                Some((_, value)) => value.as_str(),
+                None if self.rowid.as_ref() == Some(&column.name) => return None,
+                None => self.default_of(&column.name)?,
+            };
+            row.push(format!("{} AS {}", as_stored(column, value), quote_identifier(&column.name)));
+        }
+        let name = quote_identifier(&table.name);
+        Some(format!("(SELECT {condition} FROM (SELECT {}) AS {name})", row.join(",")))
     }
 
     /// If SQLite could give a row without an ID that of a later row of the file, which would then
@@ -217,6 +257,42 @@ impl Keys {
             _ => " ON CONFLICT DO NOTHING".to_owned(),
         }
     }
+}
+
+/// Converts the expression `value` as the column's affinity would. Numbers may be sent as text.
+fn as_stored(column: &Column, value: &str) -> String {
+    let type_name = column.type_name.to_uppercase();
+    match column.kind {
+        Kind::Plain if ["CHAR", "CLOB", "TEXT"].iter().any(|it| type_name.contains(it)) => {
+            format!("CAST({value} AS TEXT)")
+        }
+        Kind::Plain | Kind::Any => value.to_owned(),
+        Kind::Numeric | Kind::Real | Kind::Truth | Kind::Date => {
+            let number = format!("CAST({value} AS NUMERIC)");
+            format!("iif({value} = {number}, {number}, {value})")
+        }
+    }
+}
+
+/// The condition that a unique index has a row, with no NULL in its key. `None` if the definition has
+/// a word that would not work outside of it.
+fn coverage_of(definition: &str) -> Option<String> {
+    let mut terms = String::new();
+    let mut filter = None;
+    for token in tokens(definition).skip_while(|token| token.kind != TokenKind::OpenParenthesis) {
+        if ["asc", "desc", "rowid", "oid", "_rowid_", "main"].iter().any(|it| token.is_word(it)) {
+            return None;
+        }
+        if token.is_word("where") {
+            filter = Some(String::new());
+        } else {
+            let text = if token.is_significant() { token.text } else { " " };
+            filter.as_mut().unwrap_or(&mut terms).push_str(text);
+        }
+    }
+
+    // A row value equals itself only if it has no NULL.
+    Some(format!("{terms} = {terms} AND ({})", filter.as_deref().unwrap_or("1")))
 }
 
 /// Joins conditions with AND. They are grouped, because SQLite limits the depth of an expression to 1000.
