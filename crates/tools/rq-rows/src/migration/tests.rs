@@ -64,6 +64,7 @@ fn statements_below_a_marker_of_the_reversal_are_refused() {
         "-- downgrade --",
         "-- //@UNDO",
         "-- !Downs",
+        "---- create above / drop below ----",
         "/* Revert */",
     ] {
         for below in ["B;", "/* a\n*/ B", "\n-- why\nB;"] {
