@@ -226,6 +226,18 @@ fn a_rebuild_keeps_the_children_and_fails_if_it_leaves_a_new_orphan() {
 }
 
 #[test]
+fn a_rollback_after_a_rebuild_reverts_only_its_own_transaction() {
+    let (node, desk) = start(&[]);
+    let trial = "BEGIN; INSERT INTO users (id) VALUES (7); ROLLBACK;";
+    let script =
+        format!("{}CREATE TABLE done (a);\n{trial}\nINSERT INTO done VALUES (1);", rebuild("1"));
+    prepare(&node, &desk, &script);
+    desk.ok("rqsh -f s.sql");
+    assert_eq!(state(&node), UNCHANGED);
+    assert_eq!(node.value("SELECT count(*) FROM done"), 1);
+}
+
+#[test]
 fn a_rebuild_may_rename_the_old_table_first() {
     let (node, desk) = start(&[]);
     let script = "DROP TRIGGER ban;\nALTER TABLE users RENAME TO old;\nCREATE TABLE users (id INTEGER PRIMARY KEY);\n\

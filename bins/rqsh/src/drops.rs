@@ -20,6 +20,9 @@ use crate::{
     sql,
 };
 
+/// Marks the script's BEGIN within the transaction of a drop.
+const SAVEPOINT: &str = "rq_begin";
+
 impl Shell {
     /// Begins or ends the transaction of a drop before an item runs. Returns whether the item must still be run.
     ///
@@ -27,12 +30,17 @@ impl Shell {
     /// That transaction fails.
     pub(crate) fn enclose_drops(&mut self, item: &Item) -> Result<bool, Failure> {
         let is_statement = item.kind == ItemKind::Statement;
+        if kind(&item.text) == Kind::Rollback && self.return_to_drops()? {
+            return Ok(false);
+        }
         if let Some(review) = &mut self.session.foreign_keys.drops {
             let is_over = match kind(&item.text) {
                 _ if !review.has_dependents() => true,
-                // The script's own transaction takes over.
+                // The script's own transaction may still supply the parents, so it takes over.
                 Kind::Begin => {
-                    self.session.foreign_keys.drops = None;
+                    self.run_statement(&format!("SAVEPOINT {SAVEPOINT}"))?;
+                    let open = self.session.transaction.get_or_insert_default();
+                    open.earlier_drops = self.session.foreign_keys.drops.take();
                     return Ok(false);
                 }
                 Kind::Commit | Kind::Rollback | Kind::Vacuum { .. } => true,
@@ -63,6 +71,18 @@ impl Shell {
         Ok(true)
     }
 
+    /// Rolls back only to the script's BEGIN, if that has followed a drop. Returns whether it has.
+    fn return_to_drops(&mut self) -> Result<bool, Failure> {
+        let open = self.session.transaction.as_mut();
+        let Some(review) = open.and_then(|open| open.earlier_drops.take()) else {
+            return Ok(false);
+        };
+        self.run_statement(&format!("ROLLBACK TO {SAVEPOINT}"))?;
+        self.run_statement(&format!("RELEASE {SAVEPOINT}"))?;
+        self.session.foreign_keys.drops = Some(review);
+        Ok(true)
+    }
+
     /// Commits the transaction of a drop, if one is open.
     ///
     /// # Errors
@@ -71,7 +91,11 @@ impl Shell {
         if self.session.foreign_keys.drops.take().is_none() || self.session.transaction.is_none() {
             return Ok(());
         }
-        self.commit()
+        self.commit().map_err(|mut failure| {
+            failure.message += "\nUnder enforced foreign keys, the DROP TABLE of a parent and the statements after it \
+                                form one transaction";
+            failure
+        })
     }
 
     /// Checks a script's transaction on the server before its commit. Only a queued one is checked by the server.

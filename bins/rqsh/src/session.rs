@@ -74,6 +74,8 @@ pub(crate) struct Transaction {
     pub(crate) is_concurrent: bool,
     /// Whether `BEGIN IMMEDIATE` or `BEGIN EXCLUSIVE` began it.
     pub(crate) is_immediate: bool,
+    /// If its BEGIN has followed the drop of a parent table, whose statements it now includes: their review.
+    pub(crate) earlier_drops: Option<Review>,
     /// `None` if the statements are queued until COMMIT.
     pub(crate) live: Option<Live>,
 }
