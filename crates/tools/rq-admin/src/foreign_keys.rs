@@ -120,7 +120,7 @@ pub fn refusal(undecided: &Undecided) -> Failure {
 /// The refusal of a drop that the cluster could not keep from cascading.
 pub fn drop_refusal() -> Failure {
     let message = "the cluster cannot drop a parent table under enforced foreign keys until it has apply rules 11, so \
-                   nothing was run. Complete the upgrade to 0.12.0, or add --fk=false (or set RQ_FK=false) to run this \
+                   the drop was not run. Complete the upgrade to 0.12.0, or add --fk=false (or set RQ_FK=false) to run this \
                    without foreign keys";
     Failure::new(Exit::Refused, message)
 }

@@ -116,7 +116,12 @@ fn interference(
             Operation::Insert => format!("inserts rows into {table}"),
             Operation::Delete | Operation::Check if !inputs.includes_rows => continue,
             Operation::Delete => format!("deletes further rows of {table}"),
-            Operation::Check => "could be violated between two batches".to_owned(),
+            Operation::Check => {
+                return Some(format!(
+                    "{cause} could be violated between two batches; run the statement on its own, \
+                     or add --fk=false to ignore foreign keys"
+                ));
+            }
             Operation::Update(assigned) => {
                 let changed = schema.changed_columns(table, assigned);
                 let Some(column) = changed.intersection(&inputs.columns).next() else { continue };
