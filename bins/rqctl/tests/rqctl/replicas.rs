@@ -67,6 +67,14 @@ fn a_directory_without_the_user_of_replicas_gets_it() {
     succeed(&home, "init db1 db2");
     succeed(&home, "user remove node-replica --file prod/users.json");
     fs::remove_file(home.path().join("prod/node-replica.password")).unwrap();
+
+    // Distributing the cluster's file would remove this user.
+    succeed(&home, "user add till --generate --grant query --file prod/db1/users.json");
+    assert_refused(&home, &[("init --add --replica a", 11, "prod/db1/users.json differs")]);
+    for copy in ["prod/users.json", "prod/db2/users.json"] {
+        fs::write(home.path().join(copy), read(&home, "prod/db1/users.json")).unwrap();
+    }
+
     assert_refused(&home, &[("init --add --replica a --dry-run", 0, "and the user node-replica")]);
     let said = succeed(&home, "init --add --replica a").stdout;
     assert!(said.contains("scp -p prod/db2/users.json db2:"), "{said}");

@@ -52,7 +52,10 @@ pub(super) fn lacks_user(directory: &Path) -> Result<bool, Failure> {
     for entry in users.entries.clone() {
         refuse_plain_password(&mut users, entry.name(), &file)?;
     }
-    let Some(entry) = users.find(USER) else { return Ok(true) };
+    let Some(entry) = users.find(USER) else {
+        refuse_differing_copies(directory)?;
+        return Ok(true);
+    };
 
     let password_file = directory.join(PASSWORD);
     let password = files::read(&password_file).unwrap_or_default();
@@ -68,6 +71,23 @@ pub(super) fn lacks_user(directory: &Path) -> Result<bool, Failure> {
          join or all. To create it again, repeat this command after: {}",
         password_file.display(),
         command_line(&["rqctl", "user", "remove", USER, "--file", &file.display().to_string()])
+    );
+    Err(Failure::new(Exit::Refused, message))
+}
+
+/// Fails if a host has users of its own, which distributing the cluster's file would remove.
+fn refuse_differing_copies(directory: &Path) -> Result<(), Failure> {
+    let file = directory.join(USERS);
+    let text = files::read(&file)?;
+    let mut copies = files::host_directories(directory).into_iter().map(|host| host.join(USERS));
+    let Some(copy) = copies.find(|copy| files::read(copy).is_ok_and(|it| it != text)) else {
+        return Ok(());
+    };
+    let message = format!(
+        "replicas need the new user {USER} on every node, but {} differs from {}. Nothing was \
+         changed; first make both equal to the file that the nodes use",
+        copy.display(),
+        file.display()
     );
     Err(Failure::new(Exit::Refused, message))
 }
