@@ -104,6 +104,23 @@ fn cheap_reads_pass_costly_ones_and_the_tools_name_the_statement() {
 }
 
 #[test]
+fn a_long_queue_of_short_transactions_is_reported() {
+    let node = Node::start();
+    node.execute(r#"["CREATE TABLE t (a)"]"#);
+    let steps = ["BEGIN IMMEDIATE", &format!("INSERT INTO t SELECT {COSTLY}"), "COMMIT"];
+    let steps = steps.map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    let request = Request::post("/v3/pipeline", json!({ "requests": steps }).to_string());
+
+    let mut clients = Vec::new();
+    wait_until("the node is overloaded", || {
+        if node.get("/db/transactions").json()["transactions"].as_array().unwrap().len() < 2 {
+            clients.extend(send_burst(&node, &request));
+        }
+        node.get("/status").text().contains("overloaded:")
+    });
+}
+
+#[test]
 fn abandoned_writes_are_dropped_and_a_strong_read_settles_their_outcome() {
     let cluster = start();
     let leader = cluster.node(cluster.wait_leader());

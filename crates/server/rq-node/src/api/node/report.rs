@@ -156,7 +156,9 @@ impl Inner {
             }
         }
         impairments.extend(self.serving.writes.space.impairment());
-        impairments.extend(self.serving.writes.admission.impairment(&self.state.progress));
+        let lock_queue = self.serving.transactions.lock.queue();
+        impairments
+            .extend(self.serving.writes.admission.impairment(&self.state.progress, lock_queue));
         impairments.extend(self.control.membership.waiting_impairment());
         impairments.extend(self.serving.transactions.writer_use.impairment());
         impairments.extend(self.control.maintainer.unpurgeable_log_bytes().map(|bytes| {

@@ -58,7 +58,7 @@ const MEMORY_PER_READ_THREAD: u64 = 32 << 20;
 const FORWARDED_WRITES_MAX: usize = 160;
 const FORWARDED_READS_MAX: usize = 64;
 /// The node is overloaded while a request has waited for this long.
-const OVERLOAD_WAIT: Duration = Duration::from_secs(1);
+pub(crate) const OVERLOAD_WAIT: Duration = Duration::from_secs(1);
 
 /// Admits the requests of this node; see the module documentation.
 #[derive(Debug)]
@@ -219,8 +219,14 @@ impl Admission {
     }
 
     /// Reports an overload. Writes that wait for a single long entry are reported with that entry.
-    pub(crate) fn impairment(&self, progress: &Progress) -> Option<Impairment> {
+    /// `lock_queue` are the transactions that wait behind many short ones.
+    pub(crate) fn impairment(
+        &self,
+        progress: &Progress,
+        lock_queue: GateStatus,
+    ) -> Option<Impairment> {
         let [(_, reads), (_, writes), (_, forwarded)] = self.status();
+        let writes = writes.merge(lock_queue);
         let is_entry_long = progress.entry_running_for(OVERLOAD_WAIT).is_some();
         let all = if is_entry_long { reads } else { reads.merge(writes).merge(forwarded) };
         (all.longest_wait >= OVERLOAD_WAIT).then_some(Impairment::Overloaded {

@@ -25,7 +25,7 @@ use crate::{
     Error,
     base::{observe::metrics::Metrics, options::TransactionLimits},
     serving::{
-        admission::Admission,
+        admission::{Admission, GateStatus, OVERLOAD_WAIT},
         write::gate::{SharedLock, WriteGate},
     },
 };
@@ -320,6 +320,17 @@ impl WriteLock {
         let transactions: Vec<_> =
             waiting.filter_map(|(it, since)| Some((it.clone()?, since.elapsed()))).collect();
         LockStatus { holder, writes: state.waiting.len() - transactions.len(), transactions }
+    }
+
+    /// The waiters, unless they wait for a single long holder, which is reported by itself.
+    pub(crate) fn queue(&self) -> GateStatus {
+        let state = lock(&self.state);
+        if state.holder.as_ref().is_some_and(|holder| holder.since.elapsed() >= OVERLOAD_WAIT / 2) {
+            return GateStatus::default();
+        }
+        let oldest = state.waiting.values().next();
+        let longest_wait = oldest.map_or(Duration::ZERO, |(_, since)| since.elapsed());
+        GateStatus { waiting: state.waiting.len(), longest_wait, ..GateStatus::default() }
     }
 
     /// Releases the lock of a transaction that has outlasted the idle timeout: its node must have failed.

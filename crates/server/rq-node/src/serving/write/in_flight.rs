@@ -37,6 +37,9 @@ pub(super) const LEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const LEASE_RETRY: Duration = Duration::from_millis(10);
 
+/// The assumed cost of a statement whose entry was cancelled.
+const CANCELLED_COST: Duration = Duration::from_millis(150);
+
 /// Completed entries are removed from the in-flight list when it reaches this length.
 const SWEEP_THRESHOLD: usize = 64;
 
@@ -95,6 +98,11 @@ impl WriteTurn {
 impl Waiter {
     /// Wakes the client in `Batcher::submit`, unless it has stopped waiting.
     pub(super) fn respond(self, result: Result<ProposalOutcome, Error>) {
+        // A cancelled entry has no times. Without a cost, the same writes would fill the next one.
+        if matches!(result, Err(Error::Cancelled)) {
+            self.turn.shapes().iter().for_each(|shape| shape.cost.recent.record(CANCELLED_COST));
+        }
+
         // In an overload most clients may have gone, and admission must learn the cost all the same.
         if let Err(Ok(abandoned)) = self.response.send(result) {
             for (shape, result) in self.turn.shapes().iter().zip(&abandoned.outcome.results) {
