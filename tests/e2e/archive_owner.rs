@@ -83,6 +83,7 @@ fn a_copy_of_the_settings_never_takes_the_archive_of_a_running_cluster() {
     }
     let status = format!("rqctl status --host {}", staging.http_addr());
     wait("the status lacks the refusal", || desk.ok(&status).contains(IS_ALIVE));
+    desk.expect(&status, 0, "Writes are refused");
     desk.expect("rqctl archive release archive --yes", 11, "still runs");
     archive_note(&production, "later");
 
@@ -131,6 +132,33 @@ fn the_claim_to_a_dead_owners_archive_survives_a_restart_and_admits_no_other_clu
     rebuilt.restart();
     archive_note(&rebuilt, "new");
     assert_eq!(newest_notes(&desk), "old at once new");
+}
+
+#[test]
+fn a_rebuilt_node_that_is_stopped_first_archives_its_writes() {
+    let desk = Desk::new();
+    let mut owner = node(&desk).variable(SHORT_HEARTBEAT.0, "3s").start();
+    archive_note(&owner, "old");
+    owner.kill();
+
+    let mut rebuilt = node(&desk).start();
+    rebuilt.execute(r#"["INSERT INTO notes VALUES ('new')"]"#);
+    let status = format!("rqctl status --host {}", rebuilt.http_addr());
+    wait("the status lacks the wait", || desk.ok(&status).contains("wait for the takeover"));
+    assert_eq!(rebuilt.stop(), 0);
+    assert_eq!(newest_notes(&desk), "old new", "{}", rebuilt.log());
+}
+
+#[test]
+fn a_read_replica_that_outlives_its_cluster_does_not_keep_the_archive() {
+    let desk = Desk::new();
+    let mut owner = node(&desk).start();
+    let _replica = node(&desk).flags(["-raft-non-voter", "-join", owner.raft_addr()]).start();
+    archive_note(&owner, "old");
+    owner.kill();
+
+    archive_note(&node(&desk).start(), "new");
+    assert_eq!(newest_notes(&desk), "old new");
 }
 
 #[test]

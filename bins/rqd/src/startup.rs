@@ -204,6 +204,10 @@ async fn shut_down(
     signals: &mut Signals,
 ) -> Result<(), String> {
     let is_failed = outcome.is_err();
+    if !is_failed && let Some(archive) = &running.archive {
+        archive::await_takeover(archive, &running.node, signals).await;
+    }
+
     let stopped = tokio::select! {
         stopped = running.stop(is_failed) => stopped,
         // A second signal exits on its own; one is enough if the node is already stopping because of a failure.

@@ -3,6 +3,7 @@
 use std::{
     fs::File,
     io::{self, IsTerminal as _},
+    time::Duration,
 };
 
 use rq_admin::{Context, command_line};
@@ -13,6 +14,9 @@ use rq_terminal::{
 };
 
 use crate::cli;
+
+/// How long a response may take if the request waits for the archive.
+const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(3600);
 
 /// The content type of all request bodies. Loads ignore it and detect the format from the first bytes.
 const JSON: &str = "application/json";
@@ -42,7 +46,11 @@ pub(super) async fn run(context: &Context, args: &cli::Api) -> Result<(), Failur
         effect: if reads { Effect::Read } else { Effect::Write },
         ..Request::get(&args.path)
     };
-    let client = context.client()?.with_total_limit(context.global.timeout);
+    let mut client = context.client()?.with_total_limit(context.global.timeout);
+    // The node is silent while a write waits to be archived, and ends that wait itself.
+    if args.path.split(['?', '&']).skip(1).any(|it| it.starts_with("archived=")) {
+        client = client.with_silence_limit(ARCHIVE_WAIT_MAX);
+    }
     client.prefer_ready_host().await;
     let mut response = client.send(request).await?.accept().await?;
     let is_terminal = io::stdout().is_terminal();

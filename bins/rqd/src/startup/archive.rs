@@ -5,7 +5,7 @@ mod source;
 
 use std::{fs, path::Path, sync::Arc, time::Duration};
 
-use rq_archive::{OwnerPosition, Service, Status};
+use rq_archive::{ClaimState, OwnerPosition, Service, Status};
 use rq_blob::AtomicFile;
 use rq_http::NodeSlot;
 use rq_node::{ArchiveComparison, MissingWrites, Node, Predecessor};
@@ -13,10 +13,15 @@ use serde_json::json;
 use tokio::{runtime::Handle, time::Instant};
 
 use self::source::ArchiveSource;
+use super::signals::Signals;
 use crate::config::Config;
 
 /// How long a shutdown waits for the archive's head, without which nothing is lost.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a shutdown waits for a pending takeover of the archive, and how often it checks.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(120);
+const TAKEOVER_POLL: Duration = Duration::from_millis(100);
 
 /// The file in the data directory that tells `rqctl recover` where the archive is.
 const URL_FILE: &str = "raft/archive.url";
@@ -101,7 +106,7 @@ fn compare(status: Status, started_at: Instant) -> ArchiveComparison {
 
     // A cluster with a claim was restored from the archive. Any other goes back in time only while
     // its nodes are stopped, so only a node that has just started waits for the store.
-    let is_compared = status.has_claim || status.writing;
+    let is_compared = status.claim.is_some() || status.writing;
     if is_compared || started_at.elapsed() >= COMPARISON_TIMEOUT {
         ArchiveComparison::NotAhead
     } else {
@@ -114,6 +119,30 @@ pub(super) fn predecessor(OwnerPosition { cluster, index, term }: OwnerPosition)
     Predecessor { cluster, term, index }
 }
 
+/// Delays the stop of a rebuilt single node until it has taken the archive over, if it has accepted
+/// writes. Its disk may be as temporary as that of its predecessor.
+pub(super) async fn await_takeover(service: &Service, node: &Node, signals: &Signals) {
+    let is_pending = || service.status().claim == Some(ClaimState::Pending);
+    let has_writes = service.status().restored_change.is_some_and(|it| node.last_change() > it);
+    if !(is_pending() && has_writes && node.is_alone()) {
+        return;
+    }
+
+    tracing::warn!(
+        component = "archive",
+        "waiting to take the archive over, because it lacks the writes since the rebuild; a second signal stops at once"
+    );
+    signals.extend_stop_time(TAKEOVER_TIMEOUT);
+    let deadline = Instant::now() + TAKEOVER_TIMEOUT;
+    while is_pending() && Instant::now() < deadline {
+        tokio::time::sleep(TAKEOVER_POLL).await;
+    }
+    if service.status().claim.is_none() {
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        node.wait_archived(node.applied_index(), time_left).await;
+    }
+}
+
 /// Archives the last writes, if this node is still the leader, and stops.
 pub(super) async fn stop(service: &Arc<Service>, node: &Node, deadline: Instant) {
     let time_left = || deadline.saturating_duration_since(Instant::now());
@@ -121,7 +150,7 @@ pub(super) async fn stop(service: &Arc<Service>, node: &Node, deadline: Instant)
     {
         tracing::warn!(
             component = "archive",
-            "the last writes are not archived yet: the next leader will archive them"
+            "the last writes are not archived yet: keep the data directories until a leader has archived them"
         );
     }
 

@@ -484,6 +484,9 @@ impl Restore {
         }
         match node.begin_with(self.file).await {
             Ok(true) => {
+                if let Some(continuation) = &self.continues {
+                    continuation.service.record_restore(node.last_change());
+                }
                 end_restore(&node);
                 tracing::info!("auto-restore: the backup is in place");
                 if self.is_chosen {

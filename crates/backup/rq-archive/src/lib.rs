@@ -76,7 +76,7 @@ pub use service::{
     plain::PlainFile,
     proof::{ChecksumTest, Proof},
     sharing::ApplicationUser,
-    status::{Restorable, Status},
+    status::{ClaimState, Restorable, Status},
     temporary::{create_scratch_directory, remove_temporary_files},
     watcher::{
         FileOrigin, FileProgress, FileStatus, Selection, Supersession, WatchOptions, Watcher,

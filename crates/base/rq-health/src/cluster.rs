@@ -15,7 +15,9 @@ use serde_json::{Value, json};
 use crate::{
     Impairment, ImpairmentKind, jobs,
     links::Links,
-    store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
+    store_failures::{
+        ARCHIVE_AWAITED, ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE,
+    },
     warnings::ReportedWarning,
 };
 
@@ -490,6 +492,8 @@ fn service_errors(status: &Status) -> Vec<Impairment> {
     let archive_access = access_error(&archive.other).filter(|_| archive.error.is_none());
     let backup_access = access_error(&backups.other).filter(|_| backups.last_error.is_none());
     let pruning = backups.other.get("pruning_error").and_then(Value::as_str).map(str::to_owned);
+    let is_awaited = archive.other.get("claim").is_some_and(|claim| claim == "pending");
+    let writing_subject = if is_awaited { ARCHIVE_AWAITED } else { ARCHIVING_FAILS };
     let errors = [
         (StoreFailing, ARCHIVE_INACCESSIBLE, archive_access),
         (StoreFailing, BACKUPS_INACCESSIBLE, backup_access),
@@ -506,7 +510,7 @@ fn service_errors(status: &Status) -> Vec<Impairment> {
         (StoreFailing, BACKUP_FAILED, backups.last_error),
         (StoreFailing, "old automatic backups are not deleted", pruning),
         // An archive of another cluster is reported with a comparison instead.
-        (StoreFailing, ARCHIVING_FAILS, archive.error.filter(|_| !is_foreign)),
+        (StoreFailing, writing_subject, archive.error.filter(|_| !is_foreign)),
         (StoreFailing, "archive snapshots are failing", archive.snapshot_error),
         (StoreFailing, "archive pruning is failing", archive.upkeep_error),
         (ArchiveDamaged, "archive files are missing or damaged", archive.lost.into_iter().next()),

@@ -90,7 +90,7 @@ impl History {
             None => (
                 Relation::Unrelated,
                 format!(
-                    "{other} is from cluster {cluster}; {own} lacks its data, unless it was restored from there, and has writes of its own"
+                    "{other} is from cluster {cluster}; unless {own} was restored from there, it lacks that data, and has writes of its own"
                 ),
             ),
             // A log that ends in an older term may end in entries that were never committed.

@@ -1,6 +1,6 @@
 //! Advice for the problems that a reachable member reports about itself.
 
-use crate::{Impairment, ImpairmentKind};
+use crate::{Impairment, ImpairmentKind, store_failures::ARCHIVE_AWAITED};
 
 /// The operating system's text for `EROFS`.
 const READ_ONLY: &str = "Read-only file system";
@@ -49,6 +49,9 @@ fn for_kind(impairment: &Impairment) -> &'static str {
         }
         ImpairmentKind::ArchiveDamaged => {
             "take a backup now with rqctl backup create, and check the archive with rqctl archive verify"
+        }
+        ImpairmentKind::StoreFailing if impairment.message.starts_with(ARCHIVE_AWAITED) => {
+            "wait for the takeover; until then, only the nodes have those writes"
         }
         ImpairmentKind::StoreFailing if impairment.message.contains(READ_ONLY) => {
             "make that path writable for the node; under systemd, add it to ReadWritePaths= of the service"

@@ -48,11 +48,13 @@ impl Verdict {
             Some(spare) => format!("{spare} more may fail"),
         };
         let status = leader.state.as_ref().ok();
-        let awaits_restore = status
-            .is_some_and(|it| !it.is_operational && it.document["archive"]["foreign"].is_object());
+        let awaits_archive = status.is_some_and(|it| {
+            let archive = &it.document["archive"];
+            (!it.is_operational && archive["foreign"].is_object()) || archive["claim"] == "refused"
+        });
         let (state, tone) = match votes.spare() {
             None => ("Writes are blocked", Tone::Bad),
-            Some(_) if cluster.refusal().is_some() || awaits_restore => {
+            Some(_) if cluster.refusal().is_some() || awaits_archive => {
                 ("Writes are refused", Tone::Bad)
             }
             Some(_) if status.is_some_and(|it| it.blocked_reason().is_some()) => {

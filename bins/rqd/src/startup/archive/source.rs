@@ -31,6 +31,10 @@ impl Database for ArchiveSource {
         self.node.is_alone()
     }
 
+    fn is_voter(&self) -> bool {
+        self.node.is_voter()
+    }
+
     fn applied(&self) -> u64 {
         self.node.applied_index()
     }

@@ -123,6 +123,7 @@ pub(super) fn claim(
     if let Some(cluster) = rebuild.and(ownership::cluster_id(shared)) {
         // The claim of an owner is never read.
         drop(archive.remove_claim(&cluster));
+        lock(&shared.status).claim = None;
     }
     let snapshot = catalog.snapshot().map(|file| (file.max, file.stored)).unwrap_or_default();
     Ok(Claim { head, version, tip, snapshot, was_released })

@@ -99,6 +99,10 @@ pub trait Database: Send + Sync + 'static {
     fn is_ready(&self) -> bool;
     /// Whether no other node has a replica of the database.
     fn is_alone(&self) -> bool;
+    /// Whether this process is among those that keep the database writable.
+    fn is_voter(&self) -> bool {
+        true
+    }
     /// The applied index. A snapshot at this index contains every write so far.
     fn applied(&self) -> u64;
     /// Makes the applied index increase soon, even without a write.
@@ -247,6 +251,11 @@ impl Service {
     /// The store cannot be read or written.
     pub fn claim_after_restore(&self, rebuild: &Rebuild) -> Result<(), Error> {
         ownership::register(&self.shared, rebuild)
+    }
+
+    /// Sets [`Status::restored_change`].
+    pub fn record_restore(&self, last_change: u64) {
+        lock(&self.shared.status).restored_change = Some(last_change);
     }
 
     /// Whether it has stopped permanently, because another process owns the plain file's archive.

@@ -16,7 +16,7 @@ use std::{
 use rq_sync::lock;
 use rq_text::command_line;
 
-use super::{BACKOFF, POLL_INTERVAL, ServiceState};
+use super::{BACKOFF, POLL_INTERVAL, ServiceState, status::ClaimState};
 use crate::{
     Archive, Error, HEARTBEAT_INTERVAL, Head, OwnerActivity, Rebuild, archive::Layout,
     succession::MISSED_HEARTBEATS,
@@ -66,8 +66,10 @@ pub(super) fn run(shared: &ServiceState) {
             last_ready = Instant::now();
         }
 
-        // The leader speaks for the cluster. A cluster without a ready leader still runs, so then every node does.
-        let speaks = database.leadership().is_some() || last_ready.elapsed() >= interval;
+        // The leader speaks for the cluster. A cluster without a ready leader still runs, so then every voter does.
+        // A read replica may outlive its cluster.
+        let is_leaderless = last_ready.elapsed() >= interval && database.is_voter();
+        let speaks = database.leadership().is_some() || is_leaderless;
         if Instant::now() < next_check || (is_owner && !speaks) || cluster_id(shared).is_none() {
             continue;
         }
@@ -160,7 +162,11 @@ pub(super) fn assess(
         None => Standing::Unclaimed,
     };
 
-    lock(&shared.status).has_claim = !matches!(standing, Standing::Unclaimed);
+    lock(&shared.status).claim = match standing {
+        Standing::Unclaimed => None,
+        Standing::Granted(_) | Standing::Waiting(_) => Some(ClaimState::Pending),
+        Standing::Refused(_) => Some(ClaimState::Refused),
+    };
     shared.database.refuse_writes(match &standing {
         Standing::Refused(message) => Some(message.as_str()),
         _ => None,
@@ -200,7 +206,7 @@ fn judge(
     );
     Ok(if has_run && !is_gone {
         Standing::Refused(format!(
-            "{refusal}, which gives signs of life. Remove or change -archive on the nodes of this cluster, and restart them"
+            "{refusal}, which gives signs of life. Remove or change -archive on the nodes of this cluster, and restart them. If this cluster replaces that one, stop its remaining nodes instead"
         ))
     } else if has_run {
         Standing::Refused(format!(

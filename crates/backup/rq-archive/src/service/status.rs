@@ -56,9 +56,12 @@ pub struct Status {
     pub restore_test_stalled_seconds: Option<u64>,
     /// The newest point, while the archive belongs to another cluster.
     pub foreign: Option<OwnerPosition>,
-    /// Whether this cluster was restored from the archive, and has not taken it over yet.
+    /// Set if this cluster was restored from the archive, and has not taken it over yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub claim: Option<ClaimState>,
+    /// The database's last change at the end of that restore, if this process has made it.
     #[serde(skip)]
-    pub has_claim: bool,
+    pub restored_change: Option<u64>,
     /// What the store lacks, according to the check at the start.
     pub store_warnings: Vec<String>,
     /// Why a snapshot that is due is not written.
@@ -71,6 +74,16 @@ pub struct Status {
     pub restorable: Option<Restorable>,
     /// The last restore test, by any process.
     pub proof: Proof,
+}
+
+/// The state of a restored cluster's claim to its archive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ClaimState {
+    /// The cluster accepts writes, and takes the archive over unless the owner gives a sign of life.
+    Pending,
+    /// The cluster refuses writes.
+    Refused,
 }
 
 impl Status {

@@ -44,6 +44,11 @@ impl Node {
         self.inner().replication.consensus.is_alone()
     }
 
+    /// Whether this node is a voter of its cluster.
+    pub fn is_voter(&self) -> bool {
+        self.inner().replication.consensus.is_voter()
+    }
+
     /// The last entry applied here.
     pub fn applied_index(&self) -> u64 {
         self.inner().state.progress.applied().index

@@ -488,6 +488,12 @@ impl Consensus {
         metrics.membership_config.membership().nodes().nth(1).is_none()
     }
 
+    /// Whether this node is a voter.
+    pub(crate) fn is_voter(&self) -> bool {
+        let metrics = self.metrics.borrow_watched();
+        metrics.membership_config.membership().voter_ids().any(|id| id == metrics.id)
+    }
+
     /// Enables or disables elections started by this node.
     pub(crate) fn set_elections_enabled(&self, enabled: bool) {
         self.elections_enabled.store(enabled, Ordering::Relaxed);
