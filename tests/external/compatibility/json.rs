@@ -3,7 +3,7 @@
 
 use std::{path::Path, process::Command};
 
-use rq_tests::{Node, binaries};
+use rq_tests::{Node, binaries, wait_until};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -68,6 +68,10 @@ fn observe(rqd: &Path, rqctl: &Path) -> Interface {
     let archive = format!("-archive={}", directory.path().join("archive").display());
     let node = Node::builder().program(rqd).flags(["-node-id=1", &archive]).start();
     node.post("/db/execute?archived=2m", r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
+    // Some keys exist only after the first restore test.
+    wait_until("the archive is tested", || {
+        node.get("/status").json()["archive"]["proof"]["time"].is_string()
+    });
 
     let mut interface = Interface::default();
     for arguments in COMMANDS {

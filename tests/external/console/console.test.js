@@ -339,7 +339,7 @@ describe("the cluster", () => {
       assert.match(lag, /^(none|\d+ entr(y|ies))$/);
     }
     await page.getByText(/GB free|MB free/).waitFor();
-    assert.match(await page.locator("dt:text-is('Free pages') + dd").innerText(), /^[\d.]+ \w?B$/);
+    assert.match(await page.locator("dt:text-is('Free pages') + dd").innerText(), /^[\d.]+ (bytes|\wB)$/);
   });
 
   test("is redrawn while a button has the focus, which it keeps", async () => {

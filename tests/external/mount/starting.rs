@@ -129,7 +129,7 @@ pub(super) fn each_failure_names_its_remedy() {
             "another mount uses",
         );
         assert_fails(start(&hosts(&node), &["m"]), "the permission \"mount\"");
-        assert_fails(start(&[format!("{}/older/", permitted[0])], &["m"]), "0.3.0 or later");
+        assert_fails(start(&[format!("{}/other/", permitted[0])], &["m"]), "supports neither");
     }
 }
 
