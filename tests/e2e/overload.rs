@@ -104,6 +104,29 @@ fn cheap_reads_pass_costly_ones_and_the_tools_name_the_statement() {
 }
 
 #[test]
+fn large_writes_wait_on_their_follower_and_all_succeed() {
+    let cluster =
+        Cluster::builder(3).flags(["-limit-lock-idle", "1m", "-limit-lock-hold", "1m"]).start();
+    let follower = cluster.node(cluster.a_follower());
+    follower.execute(r#"["CREATE TABLE t (a)"]"#);
+    let body = json!([["INSERT INTO t VALUES (length(?))", "x".repeat(500_000)]]).to_string();
+    let large = Request::post("/db/execute?timeout=5m", body);
+
+    // While the lock is held, the forwarded writes cannot end.
+    let mut holder = Stream::new("");
+    holder.all(follower, &["BEGIN IMMEDIATE"]);
+    let mut clients: Vec<_> = (0..20).map(|_| follower.connect()).collect();
+    for client in &mut clients {
+        client.send(&large).unwrap();
+    }
+    wait_until("the writes wait", || waiting(follower, "forwarded") >= 10);
+    holder.all(follower, &["COMMIT"]);
+
+    assert_all_succeed(clients);
+    assert_eq!(strong_count(follower), 20);
+}
+
+#[test]
 fn a_long_queue_of_short_transactions_is_reported() {
     let node = Node::start();
     node.execute(r#"["CREATE TABLE t (a)"]"#);

@@ -13,6 +13,12 @@ use super::shapes::Shape;
 /// The assumed cost of a request while an earlier one of its shape is being measured.
 const PROVISIONAL_COST: Duration = Duration::from_millis(25);
 
+/// A request is large if it has more bytes than this.
+const LARGE_BYTES: usize = 64 << 10;
+/// What the leader spends on a byte of a large request besides running it: it is copied, encrypted,
+/// logged and recorded in the history.
+const NANOSECONDS_PER_BYTE: u64 = 10;
+
 /// A moving average of durations that rises faster than it falls. Concurrent updates may be lost.
 #[derive(Debug, Default)]
 pub(crate) struct RecentCost {
@@ -53,16 +59,27 @@ pub(crate) struct Demand {
     shapes: Vec<Arc<Shape>>,
     /// If the request is the first of one of its shapes: what other new shapes have cost.
     first_cost: Option<Duration>,
+    /// The cost of the request's size; zero unless it is large.
+    transfer_cost: Duration,
 }
 
 impl Demand {
-    /// The demand of statements with these shapes.
-    pub(super) fn new(shapes: Vec<Arc<Shape>>, new_shape_cost: &RecentCost) -> Self {
+    /// The demand of statements with these shapes, and this size in all.
+    pub(super) fn new(shapes: Vec<Arc<Shape>>, bytes: usize, new_shape_cost: &RecentCost) -> Self {
         let mut is_first = false;
         for shape in shapes.iter().filter(|shape| shape.cost.recent.get().is_none()) {
             is_first |= !shape.cost.is_requested.swap(true, Ordering::Relaxed);
         }
-        Self { shapes, first_cost: is_first.then(|| new_shape_cost.get().unwrap_or_default()) }
+        let first_cost = is_first.then(|| new_shape_cost.get().unwrap_or_default());
+
+        let large_bytes = if bytes > LARGE_BYTES { bytes as u64 } else { 0 };
+        let transfer_cost = Duration::from_nanos(large_bytes.saturating_mul(NANOSECONDS_PER_BYTE));
+        Self { shapes, first_cost, transfer_cost }
+    }
+
+    /// Whether the request's size matters for its cost.
+    pub(crate) fn is_large(&self) -> bool {
+        !self.transfer_cost.is_zero()
     }
 
     /// The shapes, one for each statement.
@@ -73,7 +90,7 @@ impl Demand {
     /// The expected time of all statements.
     pub(crate) fn cost(&self) -> Duration {
         let measured = self.shapes.iter().filter_map(|shape| shape.cost.recent.get());
-        let measured = measured.fold(Duration::ZERO, Duration::saturating_add);
+        let measured = measured.fold(self.transfer_cost, Duration::saturating_add);
         if self.is_measured() {
             return measured;
         }

@@ -142,7 +142,8 @@ impl Shapes {
 
     /// The demand of a request with these statements.
     pub(crate) fn demand(&self, statements: &[Statement]) -> Demand {
-        Demand::new(self.of(statements), &self.new_shape_cost)
+        let bytes = statements.iter().map(crate::base::command::size).sum();
+        Demand::new(self.of(statements), bytes, &self.new_shape_cost)
     }
 
     /// Records what a statement has cost, here or on the node to which it was forwarded.

@@ -1,14 +1,14 @@
 //! Decides when a request may begin its work, so that overload only makes requests wait.
 //!
 //! A request that waits here holds no thread, connection or log entry, and is forgotten when its
-//! client goes. Its *cost* is the time that statements of its shapes have recently taken. There is
-//! one [`Gate`] for each resource:
+//! client goes. Its *cost* is the time that statements of its shapes have recently taken, plus a
+//! charge for a large size. There is one [`Gate`] for each resource:
 //!
 //! | resource | what may run at once |
 //! |---|---|
 //! | The leader's writer | Writes that cost [`WRITE_BUDGET`] in all, and none during a long entry |
 //! | Threads for cheap, medium and heavy reads | For each kind, as many as the cores can serve. Reads that have run far longer than expected count only towards a limit that follows from the memory |
-//! | The connections to the leader | [`FORWARDED_WRITES_MAX`] costly writes and [`FORWARDED_READS_MAX`] costly reads, so that cheap ones still find a place |
+//! | The connections to the leader | [`FORWARDED_WRITES_MAX`] costly writes and [`FORWARDED_READS_MAX`] costly reads, and large writes that cost [`FORWARDED_LARGE_BUDGET`], so that cheap ones still find a place |
 //!
 //! `policy` decides the order in which a gate admits its waiting requests, and `unsettled` lets a
 //! strong read wait for the writes that have arrived before it.
@@ -57,6 +57,9 @@ const MEMORY_PER_READ_THREAD: u64 = 32 << 20;
 /// How many costly writes and reads a node forwards at a time. A connection carries 256 calls.
 const FORWARDED_WRITES_MAX: usize = 160;
 const FORWARDED_READS_MAX: usize = 64;
+/// The cost of the large writes that a node forwards at a time, though two always may. Others on the
+/// same connection wait for their bytes, and the leader must receive them even if their clients go.
+const FORWARDED_LARGE_BUDGET: Duration = Duration::from_millis(40);
 /// The node is overloaded while a request has waited for this long.
 pub(crate) const OVERLOAD_WAIT: Duration = Duration::from_secs(1);
 
@@ -69,6 +72,7 @@ pub(crate) struct Admission {
     heavy_reads: Arc<Gate>,
     forwarded_writes: Arc<Gate>,
     forwarded_reads: Arc<Gate>,
+    forwarded_large: Arc<Gate>,
     room: Arc<WaitingRoom>,
     pub(crate) unsettled: Arc<UnsettledWrites>,
 }
@@ -113,6 +117,9 @@ impl Admission {
             heavy_reads: reads(cores.max(2)),
             forwarded_writes: forwarded(FORWARDED_WRITES_MAX),
             forwarded_reads: forwarded(FORWARDED_READS_MAX),
+            forwarded_large: Gate::new(&room, |running: &Running, _| {
+                running.count() < 2 || running.cost < FORWARDED_LARGE_BUDGET
+            }),
             room: Arc::clone(&room),
             unsettled: Arc::default(),
         }
@@ -184,11 +191,16 @@ impl Admission {
         may_write: bool,
         timeout: Duration,
     ) -> Result<Option<Turn>, Error> {
-        if !demand.is_measured() || demand.cost() < CHEAP_COST {
+        let gate = if may_write && demand.is_large() {
+            &self.forwarded_large
+        } else if !demand.is_measured() || demand.cost() < CHEAP_COST {
             return Ok(None);
-        }
+        } else if may_write {
+            &self.forwarded_writes
+        } else {
+            &self.forwarded_reads
+        };
         let class = class_of_costly(&ClientScope::current());
-        let gate = if may_write { &self.forwarded_writes } else { &self.forwarded_reads };
         gate.admit(demand, class, Some(timeout)).await.map(Some)
     }
 
@@ -204,17 +216,16 @@ impl Admission {
 
     /// The state of the gates for reads, for writes and for forwarded requests, with those names.
     pub(crate) fn status(&self) -> [(&'static str, GateStatus); 3] {
-        let reads = [&self.cheap_reads, &self.medium_reads, &self.heavy_reads];
+        let merged = |gates: [&Gate; 3]| {
+            gates.into_iter().map(Gate::status).fold(GateStatus::default(), GateStatus::merge)
+        };
         [
-            (
-                "read",
-                reads
-                    .iter()
-                    .map(|gate| gate.status())
-                    .fold(GateStatus::default(), GateStatus::merge),
-            ),
+            ("read", merged([&self.cheap_reads, &self.medium_reads, &self.heavy_reads])),
             ("write", self.writes.status()),
-            ("forwarded", self.forwarded_writes.status().merge(self.forwarded_reads.status())),
+            (
+                "forwarded",
+                merged([&self.forwarded_writes, &self.forwarded_reads, &self.forwarded_large]),
+            ),
         ]
     }
 
