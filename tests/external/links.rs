@@ -243,7 +243,9 @@ fn a_replica_that_only_the_leader_reaches_is_reported_truly() {
     for follower in followers {
         cluster.network().unwrap().set_both(follower, 3, Link { cut: true, ..Link::default() });
     }
-    wait_for_status(&cluster, leader, &["All is well"]);
+    wait_for_status(&cluster, leader, &["3 of 3 voters reachable"]);
+    let (_, status) = rqctl(&cluster, leader, "status");
+    assert!(!status.contains("unreachable") && !status.contains("broken"), "{status}");
     wait_for_status(&cluster, followers[0], &["the leader reaches node n4"]);
     let (_, status) = rqctl(&cluster, followers[0], "status");
     assert!(!status.contains("unreachable") && !status.contains("remove"), "{status}");
