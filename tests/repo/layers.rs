@@ -39,7 +39,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("rq-resolver", &[]),
     ("rq-text", &[]),
     ("rq-storage", &["rq-text"]),
-    ("rq-security", &["rq-text"]),
+    ("rq-security", &["rq-sql", "rq-text"]),
     ("rq-api", &["rq-sql", "rq-text"]),
     ("rq-health", &["rq-api", "rq-mount-protocol", "rq-text"]),
     ("rq-compression", &[]),

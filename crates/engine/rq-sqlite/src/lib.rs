@@ -85,10 +85,12 @@
 //! - `copy` works on files that are not in use; `pages` tracks changed pages and their checksums.
 //! - `database` opens the file and replaces it.
 //! - `apply` applies entries; `checkpoint` checkpoints the WAL; `read` reads rows and pages.
+//! - `grants` checks the statements of restricted users.
 //! - `shrink` plans and checks the moves of pages.
 //! - `file` manages the engine's metadata in and next to the database file.
 //! - `connection`, `statement`, `functions`, `library` and `vfs` set SQLite up for the writer and the readers.
 
+mod allowed;
 mod apply;
 mod checkpoint;
 mod compile_options;
@@ -120,6 +122,7 @@ mod meter;
 mod options;
 mod page_commit;
 mod pages;
+mod placeholders;
 mod prng;
 mod read;
 mod rules;
@@ -132,6 +135,7 @@ mod statistics;
 mod testing;
 mod transcript;
 mod vfs;
+mod virtual_tables;
 
 pub use apply::dry_run::{DryRunError, StepResult};
 pub use apply::group::GroupVerdict;

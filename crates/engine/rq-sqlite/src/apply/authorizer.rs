@@ -22,7 +22,7 @@ use rusqlite::{
 };
 
 use crate::{
-    apply::allowed,
+    allowed,
     apply::facts::{Control, Insert, Pragma, Schema, StatementFacts},
     connection::{ATTACH_REFUSED, DETACH_REFUSED},
     error::SqliteError,

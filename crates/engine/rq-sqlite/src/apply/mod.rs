@@ -1,6 +1,5 @@
 //! Applies entries on the one writer connection: which statements are allowed, how they run, what they may use.
 
-pub(crate) mod allowed;
 pub(crate) mod alter_column;
 pub(crate) mod authorizer;
 pub(crate) mod budget;
@@ -30,5 +29,4 @@ mod step_mode;
 pub(crate) mod transaction;
 mod tree_versions;
 pub(crate) mod undo;
-pub(crate) mod virtual_tables;
 pub(crate) mod writer;

@@ -1,29 +1,25 @@
 //! Finds the collations, functions and modules that a schema uses and this process lacks. The application that created
 //! the database had its own.
 
-#![expect(unsafe_code, reason = "rusqlite is built without its interface for collations")]
-
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ffi::{CString, c_int, c_void},
     fmt,
     path::Path,
-    ptr,
 };
 
-use rq_sql::sqlite_messages::{missing_collation, missing_function};
+use rq_sql::sqlite_messages::missing_function;
 use rq_sql::{
     quote_identifier,
     schema::ObjectKind,
     token::{Token, TokenKind, tokens},
 };
-use rusqlite::{Connection, ffi, functions::FunctionFlags, types::Null};
+use rusqlite::{Connection, functions::FunctionFlags, types::Null};
 
 use super::{
     adopt::{self, AdoptError},
     survey::list_definitions,
 };
-use crate::error::SqliteError;
+use crate::{error::SqliteError, placeholders::add_placeholder_collation};
 
 /// The function by which libSQL marks a vector index. The entries of such an index are stored elsewhere.
 const VECTOR_INDEX: &str = "libsql_vector_idx";
@@ -191,55 +187,4 @@ fn check_expressions(definition: &str) -> Vec<&str> {
         Some(&rest[..end.start + end.text.len()])
     };
     tokens(definition).filter(|token| token.is_word("CHECK")).filter_map(expression).collect()
-}
-
-/// Compiles a statement, and gives each function and collation that it lacks a placeholder. The
-/// connection must hold no rows.
-pub(crate) fn with_placeholders<T>(
-    connection: &Connection,
-    compile: impl Fn() -> Result<T, SqliteError>,
-) -> Result<T, SqliteError> {
-    let mut seen = Vec::new();
-    loop {
-        let error = match compile() {
-            Err(error) if !seen.contains(&error.message) => error,
-            result => return result,
-        };
-        if let Some(name) = missing_function(&error.message) {
-            let flags = FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
-            connection.create_scalar_function(name, -1, flags, |_| Ok(Null))?;
-        } else if let Some(name) = missing_collation(&error.message) {
-            add_placeholder_collation(connection, name);
-        } else {
-            return Err(error);
-        }
-        seen.push(error.message);
-    }
-}
-
-/// Lets statements that use a collation compile. They must not be run.
-fn add_placeholder_collation(connection: &Connection, name: &str) {
-    extern "C" fn equal(
-        _: *mut c_void,
-        _: c_int,
-        _: *const c_void,
-        _: c_int,
-        _: *const c_void,
-    ) -> c_int {
-        0
-    }
-    let Ok(name) = CString::new(name) else { return };
-    // SAFETY: The handle is used only below, while `connection` is borrowed.
-    let handle = unsafe { connection.handle() };
-    // SAFETY: The connection is open, SQLite copies the name, and `equal` dereferences none of its arguments.
-    unsafe {
-        ffi::sqlite3_create_collation_v2(
-            handle,
-            name.as_ptr(),
-            ffi::SQLITE_UTF8,
-            ptr::null_mut(),
-            Some(equal),
-            None,
-        )
-    };
 }

@@ -9,7 +9,7 @@ use rq_sql::{
 };
 use rusqlite::{Connection, config::DbConfig};
 
-use crate::{copy::missing::with_placeholders, error::SqliteError};
+use crate::{error::SqliteError, placeholders::with_placeholders};
 
 /// How many objects should share a model. SQLite scans the whole schema for each object that it
 /// creates, so the time to build a model grows with the square of its size.

@@ -26,7 +26,7 @@ use crate::{
 /// Functions of SQLite that no statement on the writer may call, and why. The writer's authorizer
 /// refuses them by name (compare without regard to case).
 ///
-/// From rules 5 on, every function that `apply/allowed.rs` does not list is refused too.
+/// From rules 5 on, every function that `allowed.rs` does not list is refused too.
 pub(crate) const DENIED_FUNCTIONS: &[(&str, &str)] = &[
     ("fts3_tokenizer", "reads and writes pointers of this process"),
     ("fts5_locale", "its value begins with random bytes of this process"),

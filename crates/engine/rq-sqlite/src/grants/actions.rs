@@ -15,7 +15,7 @@ use rusqlite::hooks::{AuthAction, Authorization};
 
 use super::{Catalog, catalog::TableKind, text};
 use crate::{
-    apply::allowed, extension_functions::ExtensionFunctions, hooks, statement::pragma::pragma_of,
+    allowed, extension_functions::ExtensionFunctions, hooks, statement::pragma::pragma_of,
 };
 
 /// What every user may read besides some PRAGMAs, unless a real table has the name.

@@ -7,7 +7,7 @@
 //!
 //! **A statement runs only on the schema on which it was checked.** After `ADD COLUMN`, the same
 //! text can read another column. A read keeps its snapshot from the check to its end (`catalog`).
-//! The caller of [`Readers::check`] must keep the schema from changing until the statement has run.
+//! The caller of [`Readers::check`](crate::Readers::check) must keep the schema from changing until the statement has run.
 //!
 //! Nothing here touches the writer, whose state must not depend on who has sent a statement.
 
@@ -28,14 +28,7 @@ use rq_sync::lock;
 
 pub(crate) use self::catalog::{Catalog, CatalogReader};
 use self::model::Model;
-use crate::{
-    entry::SessionState,
-    memory::{Account, Charge},
-    read::{
-        page_reader::{PageReadError, PageReader},
-        readers::{QueryError, Readers},
-    },
-};
+use crate::entry::SessionState;
 
 /// How many idle models are kept. Users with the same grants share theirs.
 const MODELS_MAX: usize = 32;
@@ -49,8 +42,6 @@ pub(crate) struct GrantChecker {
     catalog: Mutex<Arc<Catalog>>,
     /// The idle models, least recently used first.
     models: Mutex<VecDeque<Model>>,
-    /// Reads the catalog for writes, which must not wait for a connection of the pool.
-    page_reader: Mutex<Option<PageReader>>,
 }
 
 impl GrantChecker {
@@ -68,7 +59,17 @@ impl GrantChecker {
         Arc::clone(&shared)
     }
 
-    /// Checks all statements of some texts. The thread must have an open [`Account`].
+    /// Refuses the statements that no grant allows, by their words alone.
+    ///
+    /// # Errors
+    /// There is such a statement.
+    pub(crate) fn screen(&self, sql: &str) -> Result<(), SqlError> {
+        rq_sql::split::statements(sql)
+            .try_for_each(|statement| text::screen(statement.text, self.enforces_foreign_keys))
+            .map_err(|reason| refusal(&reason))
+    }
+
+    /// Checks all statements of some texts. The thread must have an open [`Account`](crate::memory::Account).
     ///
     /// # Errors
     /// A statement is not allowed, or cannot be compiled.
@@ -101,52 +102,6 @@ impl GrantChecker {
             models.push_back(model);
         }
         result
-    }
-}
-
-impl Readers {
-    /// Checks statements on the last committed schema, without running them. Never waits for the pool.
-    ///
-    /// # Errors
-    /// [`QueryError::Refused`], or the schema cannot be read.
-    pub fn check<'a>(
-        &self,
-        grants: &Arc<TableGrants>,
-        session: Option<SessionState>,
-        texts: impl IntoIterator<Item = &'a str>,
-    ) -> Result<(), QueryError> {
-        let catalog = self.committed_catalog().map_err(|error| match error {
-            PageReadError::Interrupted => QueryError::Closed,
-            PageReadError::NotInWalMode(fault) | PageReadError::Local(fault) => fault.into(),
-        })?;
-        let _account = Account::open(Charge::Held);
-        self.grant_checker().check(&catalog, grants, session, texts).map_err(QueryError::Refused)
-    }
-
-    /// Refuses the statements that no grant allows, by their words alone. This lets such a refusal
-    /// precede others; it does not replace the check.
-    ///
-    /// # Errors
-    /// [`QueryError::Refused`].
-    pub fn screen(&self, sql: &str) -> Result<(), QueryError> {
-        let enforces_foreign_keys = self.grant_checker().enforces_foreign_keys;
-        rq_sql::split::statements(sql)
-            .try_for_each(|statement| text::screen(statement.text, enforces_foreign_keys))
-            .map_err(|reason| QueryError::Refused(refusal(&reason)))
-    }
-
-    fn committed_catalog(&self) -> Result<Arc<Catalog>, PageReadError> {
-        let checker = self.grant_checker();
-        let mut page_reader = lock(&checker.page_reader);
-
-        // The replacement of the database closes the connection.
-        if let Some(open) = &mut *page_reader {
-            match open.catalog(checker) {
-                Err(PageReadError::Interrupted) => {}
-                result => return result,
-            }
-        }
-        page_reader.insert(self.page_reader()?).catalog(checker)
     }
 }
 

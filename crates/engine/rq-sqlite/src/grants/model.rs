@@ -26,10 +26,10 @@ use super::{
 };
 use crate::{
     connection::{self, name_at},
-    copy::missing::with_placeholders,
     error::SqliteError,
     hooks,
     memory::{self, LoweredLimit},
+    placeholders::with_placeholders,
     statement::{
         complexity::{compile_memory_limit, too_complex},
         prepared::{CompiledStatement, PreparedStatement},

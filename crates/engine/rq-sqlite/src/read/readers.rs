@@ -35,6 +35,7 @@ use crate::{
     ids::reservations::IdReservations,
     local_time::LocalTime,
     options::Options,
+    read::page_reader::PageReader,
     read::page_reader::PageReaderRegistry,
     read::query::QueryControl,
     schema_memory::{self, SchemaGauge},
@@ -138,6 +139,8 @@ struct Pool {
     /// The subscribers to written pages.
     listeners: Listeners,
     grant_checker: GrantChecker,
+    /// Reads the catalog for the checks of writes, which must not wait for a connection of the pool.
+    catalog_page_reader: Mutex<Option<PageReader>>,
 }
 
 #[derive(Default)]
@@ -244,6 +247,7 @@ impl Readers {
             page_readers: PageReaderRegistry::default(),
             listeners: Listeners::default(),
             grant_checker: GrantChecker::new(options.foreign_keys),
+            catalog_page_reader: Mutex::default(),
         };
         Self { pool: Arc::new(pool) }
     }
@@ -293,6 +297,10 @@ impl Readers {
 
     pub(crate) fn grant_checker(&self) -> &GrantChecker {
         &self.pool.grant_checker
+    }
+
+    pub(super) fn catalog_page_reader(&self) -> &Mutex<Option<PageReader>> {
+        &self.pool.catalog_page_reader
     }
 
     pub(crate) fn page_readers(&self) -> &PageReaderRegistry {

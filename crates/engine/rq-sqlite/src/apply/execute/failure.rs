@@ -8,10 +8,11 @@ use crate::{
     apply::budget,
     apply::plan::{AbortingStatement, Stop},
     apply::statements::CompileError,
-    apply::{space, transaction, virtual_tables},
+    apply::{space, transaction},
     error::SqliteError,
     memory,
     rules::{RULES_5, RULES_6},
+    virtual_tables,
 };
 
 /// The meaning of `SQLITE_FULL` from a full-text index while the disk has space.

@@ -9,9 +9,9 @@ use super::WriterConnection;
 use crate::{
     apply::authorizer::{Observations, Phase},
     apply::budget::STEP_QUANTUM,
+    apply::column_names,
     apply::facts::{Pragma, Schema, StatementFacts},
     apply::statements::{ClientStatement, CompileError},
-    apply::{column_names, virtual_tables},
     cost,
     error::SqliteError,
     functions::ChargedPatterns,
@@ -23,6 +23,7 @@ use crate::{
     statement::complexity::CompileLimit,
     statement::prepared::PreparedStatement,
     statement::text::SqlText,
+    virtual_tables,
 };
 
 /// What was recorded while a client's statement ran.

@@ -21,11 +21,11 @@ use std::collections::HashSet;
 use rusqlite::{Connection, ffi};
 
 use crate::{
-    apply::virtual_tables,
     connection::name_at,
     error::{LocalKind, SqliteError},
     meter,
     statement::prepared::PreparedStatement,
+    virtual_tables,
 };
 
 unsafe extern "C" {

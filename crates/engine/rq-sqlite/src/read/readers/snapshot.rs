@@ -19,7 +19,6 @@ use super::{
     CancelFlag, IDLE, Pool, PooledConnection, QueryError, Reader, Readers, WaitLimit, cannot_open,
 };
 use crate::{
-    apply::virtual_tables,
     entry::{SessionState, TransactionStep},
     entry_context::EntryContext,
     error::SqliteError,
@@ -28,6 +27,7 @@ use crate::{
     read::query::{Query, QueryControl, QueryEnd},
     transcript::{Digester, RecordedStep, Transcript},
     vfs::Vfs,
+    virtual_tables,
 };
 
 /// One state of the database, for the reads of a transaction.

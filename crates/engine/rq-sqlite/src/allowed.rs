@@ -44,7 +44,7 @@ pub(crate) fn is_function(name: &str) -> bool {
 }
 
 /// Whether a statement may scan a virtual table of this module, whose name is in lower case.
-pub(super) fn is_module(module: &str) -> bool {
+pub(crate) fn is_module(module: &str) -> bool {
     match module.strip_prefix("pragma_") {
         Some(pragma) => contains(PRAGMAS, pragma),
         None => contains(MODULES, module),
@@ -52,7 +52,7 @@ pub(super) fn is_module(module: &str) -> bool {
 }
 
 /// The functions that are not allowed, of a connection that has no extensions yet.
-pub(super) fn other_functions(writer: &Connection) -> Result<HashSet<String>, SqliteError> {
+pub(crate) fn other_functions(writer: &Connection) -> Result<HashSet<String>, SqliteError> {
     let mut list = writer.prepare("PRAGMA function_list")?;
     let mut names: HashSet<String> =
         list.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
