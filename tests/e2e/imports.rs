@@ -406,7 +406,7 @@ fn a_second_import_adds_no_row_and_searches_only_for_rows_that_no_index_covers()
 
     for index in [
         "(lower(email))",
-        "(nullif(email, 'none') COLLATE NOCASE, /* why */ active)",
+        "(nullif(email, 'none') COLLATE NOCASE, /* why */ upper(email))",
         "(email) WHERE t.active = 1 AND deleted IS NULL -- why",
         "(email) WHERE active <> 0",
     ] {
@@ -430,12 +430,38 @@ fn a_second_import_adds_no_row_and_searches_only_for_rows_that_no_index_covers()
 }
 
 #[test]
+fn a_row_that_a_partial_index_leaves_out_is_not_imported_twice() {
+    let (node, mut desk) = (Node::start(), Desk::new());
+    desk.connect(&node);
+    for (column, filter, value) in [
+        ("TEXT COLLATE NOCASE", "v <> 'deleted'", "Deleted"),
+        ("TEXT", "v <> 0", "0"),
+        ("INT", "v <> '0'", "0"),
+        ("REAL", "v / 2 = 0", "1"),
+    ] {
+        let schema = format!(
+            "DROP TABLE IF EXISTS t; CREATE TABLE t (k, v {column}); \
+             CREATE UNIQUE INDEX i ON t (k) WHERE {filter}"
+        );
+        node.execute(&json!([schema]).to_string());
+        fs::write(desk.path("a.csv"), format!("k,v\na,{value}\n")).unwrap();
+        for _ in 0..2 {
+            desk.ok("rqctl load a.csv --table t --existing skip");
+        }
+        assert_eq!(node.value("SELECT count(*) FROM t"), 1, "{filter}");
+    }
+}
+
+#[test]
 fn reals_that_sqlite3_has_printed_stay_numbers() {
     let (node, mut desk) = (Node::start(), Desk::new());
     desk.connect(&node);
-    let query = "SELECT column1 AS price FROM (VALUES (19.99), (100.1), (9.5), (1.0 / 3))";
+    let query = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100010) \
+                 SELECT i / 100.0 AS price, 1.0 / i AS share, 1.7e9 + i / 8.0 AS time FROM n";
     desk.ok(&format!(
         "sqlite3 -json :memory: '{query}' > a.json; rqctl load a.json --table t --create"
     ));
-    assert_eq!(node.value("SELECT max(price) FROM t"), 100.1);
+    let types = "SELECT group_concat(DISTINCT type) FROM pragma_table_info('t')";
+    assert_eq!(node.value(types), "REAL");
+    assert_eq!(node.value("SELECT max(price) FROM t"), 1000.1);
 }

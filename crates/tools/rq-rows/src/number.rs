@@ -105,9 +105,10 @@ fn is_printed_real(number: &str, real: f64) -> bool {
         return true;
     }
 
-    // An amount has few decimal places, and a REAL with a short expansion is printed exactly.
+    // An amount has few decimal places. A REAL with a short expansion is printed exactly, except in
+    // the last of about 20 digits.
     let places = number.split_once('.').map_or(0, |(_, places)| places.len());
-    if places <= 4 || exact.len() <= 15 || given.len() > 20 {
+    if places <= 4 || given.len() > 20 || (given.len() < 19 && exact.len() <= 15) {
         return false;
     }
 
@@ -179,6 +180,8 @@ mod tests {
             "0.10000000000000001",
             "19.989999999999998436",
             "100.09999999999999431",
+            "588.99999999999999998",
+            "1700090119.2499999999",
             "-1.2340000000000000437e-05",
             "1234567890123456.75",
         ] {
@@ -186,7 +189,7 @@ mod tests {
         }
         for amount in [
             "1.0000000000000001",
-            "5.000000000000000001",
+            "1.000000000000000001",
             "0.123456789012345678901",
             "1234567890.123456789",
             "999999999999999.87",

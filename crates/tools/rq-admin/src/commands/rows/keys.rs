@@ -33,6 +33,8 @@ pub(super) struct Keys {
     coverage: Vec<String>,
     /// The column that gets a new row ID in place of NULL.
     rowid: Option<String>,
+    /// Whether a column may have a collation.
+    has_collations: bool,
     /// Whether the database has `sqlite_sequence`.
     has_sequences: bool,
     /// The default of each column that has one, as SQL.
@@ -46,6 +48,8 @@ impl Keys {
                    SELECT 'rowid', '', name, 0 FROM pragma_table_info(?1) \
                    WHERE pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk') UNION ALL \
                    SELECT 'sequences', '', '', 0 FROM sqlite_schema WHERE name = 'sqlite_sequence' UNION ALL \
+                   SELECT 'collations', '', '', 0 FROM sqlite_schema \
+                   WHERE name = ?1 COLLATE NOCASE AND sql LIKE '%collate%' UNION ALL \
                    SELECT 'required', '', name, 0 FROM pragma_table_info(?1) WHERE \"notnull\" AND NOT pk AND dflt_value IS NULL UNION ALL \
                    SELECT 'default', name, dflt_value, 0 FROM pragma_table_info(?1) WHERE dflt_value IS NOT NULL UNION ALL \
                    SELECT 'index', l.name, s.sql, 0 FROM pragma_index_list(?1) l, sqlite_schema s \
@@ -74,6 +78,7 @@ impl Keys {
                 "key" => found.keys.entry(name).or_default().push(text),
                 "rowid" => found.rowid = Some(text),
                 "sequences" => found.has_sequences = true,
+                "collations" => found.has_collations = true,
                 "required" => found.required.push(text),
                 "index" => definitions.push((name, text)),
                 "default" => drop(found.defaults.insert(name, text)),
@@ -169,8 +174,13 @@ impl Keys {
         }
 
         let named = names().filter_map(|name| table.position(&name));
+        let has_string = tokens(condition).any(|token| token.kind == TokenKind::String);
         let mut row = vec!["1".to_owned()];
         for column in named.collect::<BTreeSet<_>>().into_iter().map(|at| &table.columns[at]) {
+            // Outside of its column, a value lacks the collation, and a string is not read as a number.
+            if has_string && (self.has_collations || column.kind != Kind::Plain) {
+                return None;
+            }
             let value = match values.iter().find(|(name, _)| *name == column.name) {
                 Some((_, value)) => value.as_str(),
                 None if self.rowid.as_ref() == Some(&column.name) => return None,
@@ -268,7 +278,8 @@ fn as_stored(column: &Column, value: &str) -> String {
         }
         Kind::Plain | Kind::Any => value.to_owned(),
         Kind::Numeric | Kind::Real | Kind::Truth | Kind::Date => {
-            let number = format!("CAST({value} AS NUMERIC)");
+            let affinity = if column.kind == Kind::Real { "REAL" } else { "NUMERIC" };
+            let number = format!("CAST({value} AS {affinity})");
             format!("iif({value} = {number}, {number}, {value})")
         }
     }
