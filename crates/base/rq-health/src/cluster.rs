@@ -492,7 +492,7 @@ fn service_errors(status: &Status) -> Vec<Impairment> {
     let archive_access = access_error(&archive.other).filter(|_| archive.error.is_none());
     let backup_access = access_error(&backups.other).filter(|_| backups.last_error.is_none());
     let pruning = backups.other.get("pruning_error").and_then(Value::as_str).map(str::to_owned);
-    let is_awaited = archive.other.get("claim").is_some_and(|claim| claim == "pending");
+    let is_awaited = archive.error.as_ref().is_some_and(|it| it.contains("takes the archive over"));
     let writing_subject = if is_awaited { ARCHIVE_AWAITED } else { ARCHIVING_FAILS };
     let errors = [
         (StoreFailing, ARCHIVE_INACCESSIBLE, archive_access),
