@@ -59,7 +59,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         javascript("libsql::drizzle_push", drizzle_push),
         javascript("libsql::restricted_drizzle", restricted_drizzle),
         python("libsql::restricted_sqlalchemy", || {
-            run_restricted(&mut python_script("restricted.py"))
+            run_restricted(&mut python_script("restricted.py"));
         }),
         javascript("libsql::mikro_orm_migration", mikro_orm_migration),
         javascript("libsql::manual_retries", manual_retries),

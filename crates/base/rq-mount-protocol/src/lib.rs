@@ -120,6 +120,7 @@ pub enum Action {
 
 /// What a mount reports, and which leases it wants.
 #[derive(Clone, PartialEq, Eq, Message)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of a message")]
 pub struct Renewal {
     /// The name of its host.
     #[prost(string, tag = "1")]

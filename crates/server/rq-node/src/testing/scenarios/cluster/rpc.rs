@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use prost::Message as _;
-use rq_sql::{ErrorKind, Outcome, Rights};
+use rq_sql::{ErrorKind, Outcome};
 use rq_transport::Lane;
 
 use crate::{
