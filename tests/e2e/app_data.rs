@@ -339,7 +339,7 @@ fn the_key_of_one_application_opens_no_other_and_claims_no_space() {
     let mut desk = Desk::new();
     fs::write(desk.path("users.json"), r#"[{"username": "*", "perms": ["ready", "status"]}, {"username": "one", "password": "p"}, {"username": "all", "password": "p", "perms": ["app"]}]"#).unwrap();
     desk.ok("rqctl user --file users.json grant one app:x");
-    desk.expect("rqctl user --file users.json grant one 'app:*'", 2, "invalid value");
+    desk.expect("rqctl user --file users.json grant one 'app:*'", 2, "there is no permission");
     let users = desk.name("users.json");
     let _node = start(&mut desk, &["-auth", &users]);
     for (user, command, code) in [
