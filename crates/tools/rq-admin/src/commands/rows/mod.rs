@@ -135,7 +135,7 @@ pub async fn load(
     }
 }
 
-/// The queries about the target table whose results [`plan`] needs.
+/// The queries about the target table whose results [`plan()`] needs.
 pub fn schema_queries(table: &str, rows: &cli::Rows) -> Vec<Statement> {
     let mut queries = vec![Table::query(table)];
     queries.extend(rows.existing.map(|_| Keys::query(table)));
