@@ -49,7 +49,12 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
     write_note(&url_file, &url);
 
     node.keep_page_checksums();
-    let source = ArchiveSource { node: node.clone(), runtime: Handle::current(), refusal_file };
+    let source = ArchiveSource {
+        node: node.clone(),
+        runtime: Handle::current(),
+        data_directory: config.data_directory.clone(),
+        refusal_file,
+    };
     let settings = config.archive.settings.clone();
     let service = Arc::new(Service::start(archive, Arc::new(source), settings));
     register_status(Arc::clone(&service), node.clone(), slot);
@@ -104,8 +109,8 @@ fn compare(status: Status, started_at: Instant) -> ArchiveComparison {
         return ArchiveComparison::Ahead(time.as_millisecond(), missing);
     }
 
-    // A cluster with a claim was restored from the archive. Any other goes back in time only while
-    // its nodes are stopped, so only a node that has just started waits for the store.
+    // A cluster with a claim was restored from the archive, or compared with it. Any other goes back in
+    // time only while its nodes are stopped, so only a node that has just started waits for the store.
     let is_compared = status.claim.is_some() || status.writing;
     if is_compared || started_at.elapsed() >= COMPARISON_TIMEOUT {
         ArchiveComparison::NotAhead

@@ -37,6 +37,9 @@ pub struct Head {
     /// When the writing process started, and when it took the archive over. Together they identify a writer.
     pub(crate) process: Timestamp,
     pub(crate) claimed: Timestamp,
+    /// Where that process runs. A plain file records none, nor does a release before 0.12.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) site: Option<Site>,
     /// The last txid before the current timeline.
     pub(crate) line_after: u64,
     /// In the current timeline, txid = base + log index.
@@ -87,6 +90,17 @@ pub struct Head {
     pub(crate) lineage: Lineage,
 }
 
+/// Where a node runs. At most one process runs on a site at a time, and a copy of a data directory has another site.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Site {
+    /// The node ID, which a copy shares.
+    pub node: String,
+    /// The ID of the machine's current boot, if the system has one.
+    pub boot: Option<String>,
+    /// The device number and the inode number of the data directory.
+    pub directory: Option<(u64, u64)>,
+}
+
 /// A period in which the database may have changed but no restore point was written. The point at its end includes those changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
@@ -135,6 +149,7 @@ impl Head {
             term: None,
             process: Timestamp::UNIX_EPOCH,
             claimed: Timestamp::UNIX_EPOCH,
+            site: None,
             line_after: txid,
             base: 0,
             inherited: txid,

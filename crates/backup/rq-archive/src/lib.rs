@@ -66,7 +66,7 @@ pub use archive::{Archive, File};
 pub use catalog::{Catalog, Loss, Plan, Point};
 pub use error::Error;
 pub use follow::Mirror;
-pub use head::{Gap, Head, OwnerPosition};
+pub use head::{Gap, Head, OwnerPosition, Site};
 pub use provenance::FileCopy;
 pub use prune::Hold;
 pub use restore::Pace;

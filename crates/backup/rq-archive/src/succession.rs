@@ -33,6 +33,8 @@ struct Heartbeat {
     time: Timestamp,
     /// Whether the cluster's only node has shut down.
     stopped: bool,
+    /// Whether the sender is the process that last claimed the archive, and not another voter.
+    is_writer: bool,
 }
 
 /// All that a running owner changes in its archive. No value ever returns, so a difference from an
@@ -46,6 +48,18 @@ pub struct OwnerActivity {
 }
 
 impl OwnerActivity {
+    /// The txid of the newest point.
+    pub(crate) fn txid(&self) -> u64 {
+        self.txid
+    }
+
+    /// Whether a process that writes the archive has run since an earlier reading.
+    pub(crate) fn has_writer_run_since(&self, before: &Self) -> bool {
+        let has_new_heartbeat = self.heartbeat != before.heartbeat
+            && self.heartbeat.as_ref().is_some_and(|last| last.is_writer);
+        has_new_heartbeat || (self.claimed, self.txid) != (before.claimed, before.txid)
+    }
+
     /// Whether the owner was a single node, and has shut down.
     pub(crate) fn has_stopped(&self) -> bool {
         self.heartbeat.as_ref().is_some_and(|last| last.stopped && last.claimed == self.claimed)
@@ -103,8 +117,41 @@ impl Archive {
         Ok(OwnerActivity { claimed: head.claimed, txid, heartbeat })
     }
 
-    pub(crate) fn send_heartbeat(&self, head: &Head, stopped: bool) -> Result<(), Error> {
-        let heartbeat = Heartbeat { claimed: head.claimed, time: Timestamp::now(), stopped };
+    /// For how much longer this activity must stay unchanged to prove that the owner is gone. `None`
+    /// if it is gone already, or sends no heartbeats.
+    pub(crate) fn silence_needed(
+        &self,
+        head: &Head,
+        activity: &OwnerActivity,
+    ) -> Result<Option<Duration>, Error> {
+        let Some(interval) = head.heartbeat_interval() else { return Ok(None) };
+        if activity.has_stopped() {
+            return Ok(None);
+        }
+
+        // Both times come from the store's clock, so the clocks of the machines do not matter.
+        let now = self.store_time()?;
+        let files = self.store.list(METADATA_DIRECTORY, "")?;
+        let last_sign = files
+            .iter()
+            .filter(|file| ["alive.json", "head.json"].contains(&file.name.as_str()))
+            .filter_map(|file| Timestamp::try_from(file.modified).ok())
+            .max();
+        let silence = last_sign.and_then(|time| Duration::try_from(now.duration_since(time)).ok());
+        let timeout = interval.saturating_mul(MISSED_HEARTBEATS);
+        Ok(timeout.checked_sub(silence.unwrap_or_default()))
+    }
+
+    /// Shows that the owner runs, or has stopped. `process` is the start time of the sender.
+    pub(crate) fn send_heartbeat(
+        &self,
+        head: &Head,
+        process: Timestamp,
+        stopped: bool,
+    ) -> Result<(), Error> {
+        let is_writer = process == head.process;
+        let heartbeat =
+            Heartbeat { claimed: head.claimed, time: Timestamp::now(), stopped, is_writer };
         Ok(self.store.put(HEARTBEAT, json(&heartbeat))?)
     }
 
@@ -143,23 +190,8 @@ impl Catalog {
     /// A request to the store fails.
     pub fn possibly_running_owner(&self) -> Result<Option<(OwnerActivity, Duration)>, Error> {
         let Some(head) = self.head.as_ref().filter(|head| !head.released) else { return Ok(None) };
-        let Some(interval) = head.heartbeat_interval() else { return Ok(None) };
         let activity = self.archive.activity_at(head)?;
-        if activity.has_stopped() {
-            return Ok(None);
-        }
-
-        // Both times come from the store's clock, so the clocks of the machines do not matter.
-        let now = self.archive.store_time()?;
-        let files = self.archive.store.list(METADATA_DIRECTORY, "")?;
-        let last_sign = files
-            .iter()
-            .filter(|file| ["alive.json", "head.json"].contains(&file.name.as_str()))
-            .filter_map(|file| Timestamp::try_from(file.modified).ok())
-            .max();
-        let silence = last_sign.and_then(|time| Duration::try_from(now.duration_since(time)).ok());
-        let timeout = interval.saturating_mul(MISSED_HEARTBEATS);
-        let remaining = timeout.checked_sub(silence.unwrap_or_default());
+        let remaining = self.archive.silence_needed(head, &activity)?;
         Ok(remaining.map(|remaining| (activity, remaining)))
     }
 }

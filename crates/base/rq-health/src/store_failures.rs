@@ -4,7 +4,7 @@
 
 /// The leader cannot write the archive.
 pub const ARCHIVING_FAILS: &str = "archiving is failing";
-/// A rebuilt cluster waits to take the archive over.
+/// A rebuilt or moved cluster waits to take the archive over.
 pub const ARCHIVE_AWAITED: &str = "new writes are not archived yet";
 /// The check of the archive's store after a start has failed.
 pub const ARCHIVE_INACCESSIBLE: &str = "the archive is inaccessible";

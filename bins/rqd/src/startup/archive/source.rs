@@ -1,8 +1,8 @@
 //! Gives the archive access to the node.
 
-use std::{fs, path::PathBuf, sync::Arc, time::Duration};
+use std::{fs, os::unix::fs::MetadataExt as _, path::PathBuf, sync::Arc, time::Duration};
 
-use rq_archive::{Database, DatabaseWriter, Error, Leadership, TakeSnapshot};
+use rq_archive::{Database, DatabaseWriter, Error, Leadership, Site, TakeSnapshot};
 use rq_node::{ChangedPage, Node, PageReaderHandle, PageSet};
 use tokio::runtime::Handle;
 
@@ -10,6 +10,7 @@ use tokio::runtime::Handle;
 pub(super) struct ArchiveSource {
     pub(super) node: Node,
     pub(super) runtime: Handle,
+    pub(super) data_directory: PathBuf,
     /// Stores the reason while writes are refused.
     pub(super) refusal_file: PathBuf,
 }
@@ -21,6 +22,15 @@ impl Database for ArchiveSource {
 
     fn owner(&self) -> String {
         format!("cluster {}", self.node.cluster_id().unwrap_or_default())
+    }
+
+    fn site(&self) -> Option<Site> {
+        let directory = self.data_directory.metadata().ok();
+        Some(Site {
+            node: self.node.id().to_owned(),
+            boot: self.node.boot_id().map(str::to_owned),
+            directory: directory.map(|directory| (directory.dev(), directory.ino())),
+        })
     }
 
     fn is_ready(&self) -> bool {

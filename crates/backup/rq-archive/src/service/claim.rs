@@ -17,6 +17,7 @@ use rq_sync::lock;
 
 use super::{
     Leadership, ServiceState,
+    copies::Suspicion,
     ownership::{self, Standing},
     upload::FILES_AT_ONCE,
 };
@@ -91,6 +92,7 @@ pub(super) fn claim(
     let (owner, was_released) = (shared.database.owner(), head.released);
     let is_own = head.owner == owner;
     let rebuild = check_permission(shared, &head, leadership, attempt)?;
+    let suspicion = lock(&shared.suspicion).clone();
     if let Some(target) = rebuild.as_ref().and_then(|rebuild| rebuild.target.as_deref()) {
         archive.record_target(target)?;
     }
@@ -99,6 +101,7 @@ pub(super) fn claim(
     }
     // This fences the previous writer: it can only finish uploads that it has already started.
     (head.process, head.claimed) = (shared.started, Timestamp::now());
+    head.site.clone_from(&shared.site);
     head.successor = rebuild.is_some().then(|| owner.clone());
     let version = archive.swap(HEAD, version.as_ref(), &head)?;
     let (catalog, tip) = survey(shared, &head, is_own)?;
@@ -107,7 +110,7 @@ pub(super) fn claim(
     if let Some(rebuild) = &rebuild {
         head.restored_from = Some(rebuild.restored_from);
     }
-    begin_timeline(shared, &mut head, leadership, catalog.highest(), is_own)?;
+    begin_timeline(shared, &mut head, leadership, catalog.highest(), is_own, suspicion)?;
     if !archive.recipients.is_empty() {
         head.format = FORMAT_ENCRYPTED;
     }
@@ -123,8 +126,8 @@ pub(super) fn claim(
     if let Some(cluster) = rebuild.and(ownership::cluster_id(shared)) {
         // The claim of an owner is never read.
         drop(archive.remove_claim(&cluster));
-        lock(&shared.status).claim = None;
     }
+    lock(&shared.status).claim = None;
     let snapshot = catalog.snapshot().map(|file| (file.max, file.stored)).unwrap_or_default();
     Ok(Claim { head, version, tip, snapshot, was_released })
 }
@@ -172,9 +175,13 @@ fn begin_timeline(
     leadership: &Leadership,
     highest: u64,
     is_own: bool,
+    suspicion: Option<Suspicion>,
 ) -> Result<(), Error> {
-    let (archive, index, restored_from) =
-        (&shared.archive, shared.database.applied(), head.restored_from.take());
+    let (archive, restored_from) = (&shared.archive, head.restored_from.take());
+    let (index, found) = match suspicion {
+        Some(suspicion) => (suspicion.applied, suspicion.since),
+        None => (shared.database.applied(), Timestamp::now()),
+    };
     let went_back = is_own && leadership.term.is_some() && head.base + index < highest;
     if went_back {
         // The archive has the only copy of those writes. An earlier attempt may have placed the hold.
@@ -190,8 +197,7 @@ fn begin_timeline(
              tx{highest} hold writes that the cluster lacks. The hold {name} keeps them until you remove it"
         );
         let mut status = lock(&shared.status);
-        (status.went_back, status.newer_point) =
-            (Some(Timestamp::now()), (highest, highest - head.base));
+        (status.went_back, status.newer_point) = (Some(found), (highest, highest - head.base));
     }
     if highest == 0 {
         tracing::info!(

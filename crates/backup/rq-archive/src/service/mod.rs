@@ -20,6 +20,7 @@
 
 mod access;
 mod claim;
+mod copies;
 mod damage;
 mod maintenance;
 mod ownership;
@@ -51,7 +52,7 @@ use rq_sqlite::{ChangedPage, PageReaderHandle, PageSet, TrackedSnapshot};
 use rq_sync::lock;
 
 use self::{signal::Signal, status::Status};
-use crate::{Archive, Error, FileCopy, Head, Rebuild, Tiers, provenance::Author};
+use crate::{Archive, Error, FileCopy, Head, Rebuild, Site, Tiers, provenance::Author};
 
 /// How often the [`Database`] is polled for new entries and for a change of leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -95,6 +96,10 @@ pub trait Database: Send + Sync + 'static {
     fn leadership(&self) -> Option<Leadership>;
     /// The identity of the database: "cluster ID" or "file PATH".
     fn owner(&self) -> String;
+    /// Where the node runs; `None` for a plain file.
+    fn site(&self) -> Option<Site> {
+        None
+    }
     /// Whether its database is complete and current.
     fn is_ready(&self) -> bool;
     /// Whether no other node has a replica of the database.
@@ -187,6 +192,9 @@ struct ServiceState {
     unobserved_archive: Archive,
     /// What this process has seen of the owner, while its cluster has a claim.
     owner_silence: Mutex<Option<ownership::Silence>>,
+    /// Set from the moment that this process may be a copy of the archive's writer, until its takeover.
+    suspicion: Mutex<Option<copies::Suspicion>>,
+    site: Option<Site>,
     /// The last heartbeat was sent, or given up.
     has_signed_off: AtomicBool,
     database: Arc<dyn Database>,
@@ -317,6 +325,8 @@ impl ServiceState {
             test_progress,
             unobserved_archive: archive.clone(),
             owner_silence: Mutex::default(),
+            suspicion: Mutex::default(),
+            site: database.site(),
             has_signed_off: AtomicBool::new(false),
             database,
             settings,

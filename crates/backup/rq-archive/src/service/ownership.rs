@@ -7,6 +7,7 @@
 //! | has run at any time, or sends no heartbeats | refuses writes until the archive is released |
 //!
 //! The verdict follows from files in the store alone, so every node reaches it, also after a restart.
+//! [`copies`] decides for a copy of the owner's data directories.
 
 use std::{
     sync::atomic::Ordering,
@@ -16,7 +17,7 @@ use std::{
 use rq_sync::lock;
 use rq_text::command_line;
 
-use super::{BACKOFF, POLL_INTERVAL, ServiceState, status::ClaimState};
+use super::{BACKOFF, POLL_INTERVAL, ServiceState, copies, status::ClaimState};
 use crate::{
     Archive, Error, HEARTBEAT_INTERVAL, Head, OwnerActivity, Rebuild, archive::Layout,
     succession::MISSED_HEARTBEATS,
@@ -31,7 +32,7 @@ pub(super) enum Standing {
     Unclaimed,
     /// The cluster's claim succeeds now.
     Granted(Rebuild),
-    /// The claim succeeds if the owner stays silent. Holds the message for the operator.
+    /// The archive cannot be written yet, but the database accepts writes. Holds the message for the operator.
     Waiting(String),
     /// Only a release can grant the claim. Holds the message with which writes are refused.
     Refused(String),
@@ -110,7 +111,7 @@ fn check(shared: &ServiceState, announcement: Announcement) -> Result<bool, Erro
     assess(shared, archive, &head)?;
 
     // An idle writer would not notice otherwise. It claims the archive again, or reports the new owner.
-    let is_own = head.owner == shared.database.owner();
+    let is_own = head.owner == shared.database.owner() && !copies::is_suspected(shared, &head);
     if was_writing && (head.released || !is_own) {
         shared.is_taken.store(true, Ordering::Relaxed);
     }
@@ -118,7 +119,7 @@ fn check(shared: &ServiceState, announcement: Announcement) -> Result<bool, Erro
     // A cluster that went back to an earlier term needs a release itself, and must not prevent it.
     let is_outdated = shared.database.leadership().is_some_and(|own| own.term < head.term);
     if is_own && !is_outdated && announcement != Announcement::Nothing {
-        archive.send_heartbeat(&head, announcement == Announcement::Stopped)?;
+        archive.send_heartbeat(&head, shared.started, announcement == Announcement::Stopped)?;
     }
     Ok(is_own)
 }
@@ -159,6 +160,7 @@ pub(super) fn assess(
     };
     let standing = match rebuild {
         Some(rebuild) => judge(shared, archive, head, rebuild)?,
+        None if copies::is_suspected(shared, head) => copies::judge(shared, archive, head)?,
         None => Standing::Unclaimed,
     };
 
@@ -226,7 +228,7 @@ fn judge(
 }
 
 /// Records a reading of the owner's activity, and returns for how long it has been unchanged.
-fn measure_silence(
+pub(super) fn measure_silence(
     shared: &ServiceState,
     activity: &OwnerActivity,
     interval: Duration,

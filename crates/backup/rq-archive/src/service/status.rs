@@ -56,7 +56,7 @@ pub struct Status {
     pub restore_test_stalled_seconds: Option<u64>,
     /// The newest point, while the archive belongs to another cluster.
     pub foreign: Option<OwnerPosition>,
-    /// Set if this cluster was restored from the archive, and has not taken it over yet.
+    /// Set if this cluster was restored from the archive, or may be a copy of its owner, and has not taken it over yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claim: Option<ClaimState>,
     /// The database's last change at the end of that restore, if this process has made it.

@@ -44,6 +44,11 @@ impl Node {
         self.inner().replication.consensus.is_alone()
     }
 
+    /// The ID of the machine's current boot, if the system has one.
+    pub fn boot_id(&self) -> Option<&str> {
+        self.inner().base.environment.boot_id.as_deref()
+    }
+
     /// Whether this node is a voter of its cluster.
     pub fn is_voter(&self) -> bool {
         self.inner().replication.consensus.is_voter()
