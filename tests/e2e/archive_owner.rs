@@ -1,5 +1,7 @@
 //! How an archive passes to a rebuilt cluster, and when it must not.
 
+mod copies;
+
 use std::{fs, time::Duration};
 
 use rq_tests::{Node, NodeBuilder, SHORT_HEARTBEAT, cluster::Cluster};
@@ -54,6 +56,16 @@ fn newest_notes(desk: &Desk) -> String {
     ))
 }
 
+/// Changes the head as release 0.11.0 does when it claims the archive. The last heartbeat stays in place.
+fn remove_signs_of_life(desk: &Desk) {
+    let path = desk.path("archive/rq/head.json");
+    let mut head: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    for field in ["heartbeat_ms", "site"] {
+        head.as_object_mut().unwrap().remove(field).unwrap();
+    }
+    fs::write(path, head.to_string()).unwrap();
+}
+
 /// Runs the command that ends the refusal of `node`, and waits until the node accepts writes.
 fn follow_release_advice(desk: &Desk, node: &Node) {
     wait("the refusal names no release", || try_write(node).contains(RELEASE));
@@ -97,88 +109,6 @@ fn a_copy_of_the_settings_never_takes_the_archive_of_a_running_cluster() {
     staging.restart_with(&["-archive", &desk.name("own"), "-restore-from", &desk.name("archive")]);
     archive_note(&staging, "test");
     assert_eq!(newest_notes(&desk), "real later");
-}
-
-/// Starts a node with the same settings on a copy of a data directory.
-fn start_copy(desk: &Desk, name: &str) -> Node {
-    node(desk).flags(["-node-id", "1"]).directory(&desk.path(name)).start()
-}
-
-/// Starts a single node, archives a note, and copies its data directory after a crash.
-fn original_and_copy(desk: &Desk, heartbeat: &str) -> Node {
-    let builder = node(desk).flags(["-node-id", "1"]).variable(SHORT_HEARTBEAT.0, heartbeat);
-    let mut original = builder.start();
-    archive_note(&original, "old");
-    original.kill();
-    desk.ok(&format!("cp -a {} copy", original.directory().display()));
-    original
-}
-
-#[test]
-fn a_copy_of_the_disk_never_takes_the_archive_of_a_running_node() {
-    let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "2s");
-    original.restart();
-    archive_note(&original, "real");
-
-    // The copy gets further in its log than the original, and still leaves the archive alone.
-    let copy = start_copy(&desk, "copy");
-    for _ in 0..10 {
-        copy.execute(r#"["INSERT INTO notes VALUES ('test')"]"#);
-    }
-    let status = format!("rqctl status --host {}", copy.http_addr());
-    wait("the original is not noticed", || desk.ok(&status).contains("another copy"));
-    archive_note(&original, "later");
-    assert_eq!(newest_notes(&desk), "old real later");
-    assert!(!original.log().contains("taken the archive over"), "{}", original.log());
-
-    // The advice for a copy that replaces the original keeps the writes that the copy lacks.
-    assert_eq!(original.stop(), 0);
-    assert!(desk.ok(&status).contains(RELEASE));
-    desk.expect("rqctl archive release archive --yes", 0, "was released");
-    archive_note(&copy, "new");
-    assert_eq!(newest_notes(&desk), format!("old {}new", "test ".repeat(10)));
-    assert!(copy.log().contains("The hold before-rollback"), "{}", copy.log());
-}
-
-#[test]
-fn an_outdated_copy_of_a_larger_cluster_waits_for_the_writer() {
-    let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "1h");
-    original.restart();
-    node(&desk).flags(["-raft-non-voter", "-join", original.raft_addr()]).start().kill();
-    original.kill();
-    desk.ok(&format!("cp -a {} two-members", original.directory().display()));
-    original.restart();
-    (0..5).for_each(|_| archive_note(&original, "real"));
-
-    // A copy that can reach its original refuses to run. To one that cannot, the original looks dead.
-    original.kill();
-    let copy = start_copy(&desk, "two-members");
-    wait("the copy does not wait", || copy.log().contains("takes the archive over within"));
-    desk.expect(&format!("rqctl status --host {}", copy.http_addr()), 0, "was rolled back");
-    assert_eq!(newest_notes(&desk), format!("old{}", " real".repeat(5)));
-}
-
-#[test]
-fn a_moved_disk_waits_only_for_a_writer_that_may_still_run() {
-    // After a crash, the same directory continues at once, and so does another after a clean stop.
-    let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "1h");
-    original.restart();
-    archive_note(&original, "restarted");
-    assert_eq!(original.stop(), 0);
-    desk.ok(&format!("cp -a {} moved", original.directory().display()));
-    archive_note(&start_copy(&desk, "moved"), "moved");
-    assert_eq!(newest_notes(&desk), "old restarted moved");
-
-    // After a crash, another directory continues without the operator.
-    let desk = Desk::new();
-    drop(original_and_copy(&desk, "2s"));
-    let copy = start_copy(&desk, "copy");
-    archive_note(&copy, "new");
-    assert_eq!(newest_notes(&desk), "old new");
-    assert!(!copy.log().contains("before-rollback"), "{}", copy.log());
 }
 
 #[test]
@@ -271,11 +201,7 @@ fn an_owner_without_heartbeats_passes_its_archive_on_only_by_a_release() {
     archive_note(&owner, "old");
     owner.stop();
 
-    // Release 0.11.0 drops the field when it claims the archive, and leaves the last heartbeat in place.
-    let path = desk.path("archive/rq/head.json");
-    let mut head: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
-    head.as_object_mut().unwrap().remove("heartbeat_ms").unwrap();
-    fs::write(path, head.to_string()).unwrap();
+    remove_signs_of_life(&desk);
 
     let rebuilt = node(&desk).start();
     assert!(try_write(&rebuilt).contains(RELEASE));

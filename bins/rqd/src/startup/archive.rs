@@ -30,6 +30,9 @@ const URL_FILE: &str = "raft/archive.url";
 /// outage of the store.
 const REFUSAL_FILE: &str = "raft/archive.refusal";
 
+/// The file in the data directory in which a single node remembers that it may be a copy of the archive's writer.
+const SUSPICION_FILE: &str = "raft/archive.suspicion";
+
 /// How long after the start of the node applications wait for a store that does not respond.
 const COMPARISON_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -37,7 +40,7 @@ const COMPARISON_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc<Service>> {
     let archive = config.archive.write.clone()?;
 
-    // A refusal of writes from before the restart still holds, unless the archive is another one.
+    // A refusal of writes or a suspicion from before the restart still holds, unless the archive is another one.
     let url = archive.to_string();
     let url_file = config.data_directory.join(URL_FILE);
     let refusal_file = config.data_directory.join(REFUSAL_FILE);
@@ -45,6 +48,7 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
         node.refuse_writes(fs::read_to_string(&refusal_file).ok().as_deref());
     } else {
         drop(fs::remove_file(&refusal_file));
+        drop(fs::remove_file(config.data_directory.join(SUSPICION_FILE)));
     }
     write_note(&url_file, &url);
 

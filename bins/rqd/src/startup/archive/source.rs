@@ -33,6 +33,10 @@ impl Database for ArchiveSource {
         })
     }
 
+    fn suspicion_file(&self) -> Option<PathBuf> {
+        Some(self.data_directory.join(super::SUSPICION_FILE))
+    }
+
     fn is_ready(&self) -> bool {
         self.node.is_operational()
     }

@@ -17,7 +17,7 @@ use rq_sync::lock;
 
 use super::{
     Leadership, ServiceState,
-    copies::Suspicion,
+    copies::{self, Suspicion},
     ownership::{self, Standing},
     upload::FILES_AT_ONCE,
 };
@@ -123,6 +123,7 @@ pub(super) fn claim(
     }
     (head.released, head.txid, head.recent, head.continues) = (false, tip.txid, Vec::new(), false);
     let version = archive.swap(HEAD, Some(&version), &head)?;
+    copies::forget(shared);
     if let Some(cluster) = rebuild.and(ownership::cluster_id(shared)) {
         // The claim of an owner is never read.
         drop(archive.remove_claim(&cluster));
@@ -147,7 +148,10 @@ fn check_permission(
     }
 
     let is_outdated = match leadership.term {
-        Some(_) => leadership.term < head.term,
+        // The assessment holds only for a node that has been the leader throughout.
+        Some(_) => {
+            leadership.term < head.term || shared.database.leadership().as_ref() != Some(leadership)
+        }
         None => attempt == ClaimAttempt::Repeated && head.process != shared.started,
     };
     let rebuild = match standing {
@@ -184,18 +188,7 @@ fn begin_timeline(
     };
     let went_back = is_own && leadership.term.is_some() && head.base + index < highest;
     if went_back {
-        // The archive has the only copy of those writes. An earlier attempt may have placed the hold.
-        let name = format!("before-rollback-tx{highest}");
-        let hold = Hold { name: name.clone(), txid: Some(highest), placed: Timestamp::now() };
-        match archive.hold(&hold) {
-            Ok(()) | Err(Error::Fenced) => {}
-            Err(error) => return Err(error),
-        }
-        tracing::warn!(
-            component = "archive",
-            "{archive} is ahead of this cluster, as happens when an older data directory is put back: the restore points up to \
-             tx{highest} hold writes that the cluster lacks. The hold {name} keeps them until you remove it"
-        );
+        hold_before_rollback(archive, highest)?;
         let mut status = lock(&shared.status);
         (status.went_back, status.newer_point) = (Some(found), (highest, highest - head.base));
     }
@@ -214,6 +207,24 @@ fn begin_timeline(
         // A plain file's points are numbered consecutively, so skip the txids that late uploads may still use.
         head.base = highest + u64::from(FILES_AT_ONCE);
     }
+    Ok(())
+}
+
+/// Keeps the points up to `txid`, which may have the only copy of writes that the cluster lacks.
+pub(super) fn hold_before_rollback(archive: &Archive, txid: u64) -> Result<(), Error> {
+    let name = format!("before-rollback-tx{txid}");
+    let hold = Hold { name: name.clone(), txid: Some(txid), placed: Timestamp::now() };
+
+    // An earlier attempt may have placed the hold.
+    match archive.hold(&hold) {
+        Ok(()) | Err(Error::Fenced) => {}
+        Err(error) => return Err(error),
+    }
+    tracing::warn!(
+        component = "archive",
+        "{archive} is ahead of this cluster, as happens when an older data directory is put back: the restore points up to \
+         tx{txid} hold writes that the cluster lacks. The hold {name} keeps them until you remove it"
+    );
     Ok(())
 }
 

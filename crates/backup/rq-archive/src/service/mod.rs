@@ -100,6 +100,10 @@ pub trait Database: Send + Sync + 'static {
     fn site(&self) -> Option<Site> {
         None
     }
+    /// The file in which a node remembers that it may be a copy of the archive's writer.
+    fn suspicion_file(&self) -> Option<PathBuf> {
+        None
+    }
     /// Whether its database is complete and current.
     fn is_ready(&self) -> bool;
     /// Whether no other node has a replica of the database.
@@ -192,7 +196,7 @@ struct ServiceState {
     unobserved_archive: Archive,
     /// What this process has seen of the owner, while its cluster has a claim.
     owner_silence: Mutex<Option<ownership::Silence>>,
-    /// Set from the moment that this process may be a copy of the archive's writer, until its takeover.
+    /// Set from the moment that this node may be a copy of the archive's writer, until its takeover.
     suspicion: Mutex<Option<copies::Suspicion>>,
     site: Option<Site>,
     /// The last heartbeat was sent, or given up.
@@ -325,7 +329,7 @@ impl ServiceState {
             test_progress,
             unobserved_archive: archive.clone(),
             owner_silence: Mutex::default(),
-            suspicion: Mutex::default(),
+            suspicion: Mutex::new(copies::recall(&*database)),
             site: database.site(),
             has_signed_off: AtomicBool::new(false),
             database,
