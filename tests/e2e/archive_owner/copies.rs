@@ -91,7 +91,7 @@ fn a_restart_during_the_wait_does_not_hide_a_rollback() {
     let desk = Desk::new();
     let mut original = original_and_copy(&desk, "3s");
     original.restart();
-    (0..5).for_each(|_| archive_note(&original, "lost"));
+    archive_note(&original, "lost");
     original.kill();
 
     let mut copy = start_copy(&desk, "copy");
@@ -105,22 +105,39 @@ fn a_restart_during_the_wait_does_not_hide_a_rollback() {
 }
 
 #[test]
+fn writes_before_the_store_is_reachable_do_not_hide_a_rollback() {
+    let desk = Desk::new();
+    let mut original = original_and_copy(&desk, "2s");
+    original.restart();
+    archive_note(&original, "lost");
+    assert_eq!(original.stop(), 0);
+
+    desk.ok("mv archive away; touch archive");
+    let copy = start_copy(&desk, "copy");
+    add_unarchived_notes(&copy);
+    desk.ok("rm archive; mv -T away archive");
+    archive_note(&copy, "new");
+    assert!(has_hold(&desk));
+    assert!(status(&desk, &copy).contains("was rolled back"));
+}
+
+#[test]
 fn an_outdated_copy_needs_a_release_if_the_writer_sends_no_heartbeats() {
     let desk = Desk::new();
     let mut original = original_and_copy(&desk, "2s");
     original.restart();
-    (0..5).for_each(|_| archive_note(&original, "real"));
+    archive_note(&original, "real");
     assert_eq!(original.stop(), 0);
     remove_signs_of_life(&desk);
 
     let copy = start_copy(&desk, "copy");
     wait("the copy names no release", || status(&desk, &copy).contains(RELEASE));
-    assert_eq!(newest_notes(&desk), format!("old{}", " real".repeat(5)));
+    assert_eq!(newest_notes(&desk), "old real");
 
     // An upgraded node lacks nothing, and continues at once.
     original.restart();
     archive_note(&original, "upgraded");
-    assert_eq!(newest_notes(&desk), format!("old{} upgraded", " real".repeat(5)));
+    assert_eq!(newest_notes(&desk), "old real upgraded");
 }
 
 #[test]

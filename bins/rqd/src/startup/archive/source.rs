@@ -53,6 +53,10 @@ impl Database for ArchiveSource {
         self.node.applied_index()
     }
 
+    fn inherited(&self) -> u64 {
+        self.node.inherited_index()
+    }
+
     fn advance(&self) {
         let node = self.node.clone();
         self.runtime.spawn(async move { node.write_blank().await });

@@ -183,8 +183,8 @@ fn begin_timeline(
 ) -> Result<(), Error> {
     let (archive, restored_from) = (&shared.archive, head.restored_from.take());
     let (index, found) = match suspicion {
-        Some(suspicion) => (suspicion.applied, suspicion.since),
-        None => (shared.database.applied(), Timestamp::now()),
+        Some(suspicion) => (suspicion.common_index, suspicion.since),
+        None => (shared.common_index(leadership), Timestamp::now()),
     };
     let went_back = is_own && leadership.term.is_some() && head.base + index < highest;
     if went_back {

@@ -18,7 +18,7 @@ use rq_text::command_line;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Database, ServiceState,
+    Database, Leadership, ServiceState,
     claim::hold_before_rollback,
     ownership::{Standing, measure_silence},
 };
@@ -28,8 +28,8 @@ use crate::{Archive, Error, Head, OwnerActivity, archive::json};
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Suspicion {
     pub(super) since: Timestamp,
-    /// The applied index. Later writes must not hide that the archive was ahead of it.
-    pub(super) applied: u64,
+    /// See [`ServiceState::common_index`]. Later terms must not hide that the archive was ahead of it.
+    pub(super) common_index: u64,
     activity: OwnerActivity,
     /// Whether the writer has run since.
     has_run: bool,
@@ -84,11 +84,11 @@ pub(super) fn is_suspected(shared: &ServiceState, head: &Head) -> bool {
     }
 
     // A follower may lag, and so may a leader that has not heard of its successor yet.
-    if database.leadership().is_none_or(|own| own.term < head.term) {
+    let Some(leadership) = database.leadership().filter(|own| own.term >= head.term) else {
         forget(shared);
         return false;
-    }
-    was_suspected || head.base + database.applied() < head.txid
+    };
+    was_suspected || head.base + shared.common_index(&leadership) < head.txid
 }
 
 /// Decides whether a process that may be a copy can take the archive over.
@@ -101,7 +101,8 @@ pub(super) fn judge(
     let Some(leadership) = shared.database.leadership() else { return Ok(Standing::Unclaimed) };
 
     let activity = archive.activity_at(head)?;
-    let Suspicion { has_run, timeout, .. } = observe(shared, archive, head, &activity)?;
+    let Suspicion { has_run, timeout, .. } =
+        observe(shared, archive, head, &leadership, &activity)?;
     let timeout = timeout.unwrap_or_default();
 
     let Some(interval) = head.heartbeat_interval().filter(|_| !has_run) else {
@@ -134,12 +135,13 @@ fn observe(
     shared: &ServiceState,
     archive: &Archive,
     head: &Head,
+    leadership: &Leadership,
     activity: &OwnerActivity,
 ) -> Result<Suspicion, Error> {
     let known = lock(&shared.suspicion).clone();
     let mut first = known.unwrap_or_else(|| Suspicion {
         since: Timestamp::now(),
-        applied: shared.database.applied(),
+        common_index: shared.common_index(leadership),
         activity: activity.clone(),
         has_run: false,
         timeout: None,
@@ -175,7 +177,7 @@ fn report_missing_writes(
     suspicion: &Suspicion,
 ) -> Result<(), Error> {
     let newest = suspicion.activity.txid();
-    if head.base + suspicion.applied >= newest {
+    if head.base + suspicion.common_index >= newest {
         return Ok(());
     }
 

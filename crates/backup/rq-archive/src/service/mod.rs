@@ -114,6 +114,10 @@ pub trait Database: Send + Sync + 'static {
     }
     /// The applied index. A snapshot at this index contains every write so far.
     fn applied(&self) -> u64;
+    /// On a leader, the index of the last entry of earlier terms.
+    fn inherited(&self) -> u64 {
+        self.applied()
+    }
     /// Makes the applied index increase soon, even without a write.
     fn advance(&self);
     /// Starts tracking changed pages. The first snapshot reads all pages, throttled if `gently`.
@@ -199,6 +203,8 @@ struct ServiceState {
     /// Set from the moment that this node may be a copy of the archive's writer, until its takeover.
     suspicion: Mutex<Option<copies::Suspicion>>,
     site: Option<Site>,
+    /// The Raft term in which this process has taken the archive over last.
+    claimed_term: Mutex<Option<u64>>,
     /// The last heartbeat was sent, or given up.
     has_signed_off: AtomicBool,
     database: Arc<dyn Database>,
@@ -331,6 +337,7 @@ impl ServiceState {
             owner_silence: Mutex::default(),
             suspicion: Mutex::new(copies::recall(&*database)),
             site: database.site(),
+            claimed_term: Mutex::default(),
             has_signed_off: AtomicBool::new(false),
             database,
             settings,
@@ -441,6 +448,13 @@ impl ServiceState {
         }
         status.foreign.clone_from(&foreign);
         Ok(foreign.is_some())
+    }
+
+    /// The highest index that this leader's log can have in common with the archive. The entries of its own term
+    /// count only after its takeover; otherwise they could hide that the archive is ahead.
+    fn common_index(&self, leadership: &Leadership) -> u64 {
+        let has_taken_over = leadership.term == *lock(&self.claimed_term);
+        if has_taken_over { self.database.applied() } else { self.database.inherited() }
     }
 
     fn author(&self) -> Option<Author> {

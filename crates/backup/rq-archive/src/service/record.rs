@@ -2,6 +2,7 @@
 
 use std::{
     collections::VecDeque,
+    mem,
     sync::{
         Arc, Weak,
         atomic::Ordering,
@@ -37,8 +38,6 @@ const SUMS_AFTER_BYTES: u64 = 64 << 20;
 /// Records whenever this process is the leader, until the service is stopped.
 pub(super) fn run(shared: &Arc<ServiceState>) {
     let (mut pause, mut claimed_before) = (Duration::ZERO, false);
-    // The Raft term in which this process has claimed the archive last.
-    let mut claimed_term = None;
     // Followers check too, so that a failover need not wait for it.
     let mut is_checked =
         shared.check_store().inspect_err(|error| shared.report_writing(Some(error))).is_ok();
@@ -60,8 +59,8 @@ pub(super) fn run(shared: &Arc<ServiceState>) {
         let ended = checked.and_then(|()| claim(shared, &leadership, attempt)).and_then(|claim| {
             claimed_before = true;
             let may_shrink = claim.was_released || leadership.term.is_some();
-            let is_new_term = claimed_term != leadership.term;
-            claimed_term = leadership.term;
+            let former_term = mem::replace(&mut *lock(&shared.claimed_term), leadership.term);
+            let is_new_term = former_term != leadership.term;
             // A second claim in a term follows a failure, and a claim without checksums leads to
             // a snapshot. In both cases, only the present content of the file can be relied on.
             let may_resume = is_new_term && !claim.tip.sums.pages.is_empty();

@@ -36,6 +36,8 @@ const UNAPPLIED_COMMITS_MAX: usize = 4096;
 pub(crate) struct Progress {
     applied: watch::Sender<EntryId>,
     applied_at_ms: AtomicI64,
+    /// The index before the first entry of the applied term, or a later one if that entry was not applied here.
+    inherited: AtomicU64,
     /// The highest entry that this process may have made visible to readers.
     pub(super) visible: Reach,
     /// The last entry applied that may have changed the database.
@@ -107,6 +109,7 @@ impl Progress {
         Self {
             applied: watch::Sender::new(applied.unwrap_or_default()),
             applied_at_ms: AtomicI64::new(0),
+            inherited: AtomicU64::new(applied.unwrap_or_default().index),
             visible: Reach::default(),
             last_change: AtomicU64::new(applied.unwrap_or_default().index),
             durable: Mutex::default(),
@@ -230,8 +233,16 @@ impl Progress {
     /// Advances the applied entry ID. Only the applier calls this, after COMMIT.
     pub(crate) fn set_applied(&self, id: EntryId, now_ms: i64) {
         self.applied_at_ms.store(now_ms, Ordering::Relaxed);
+        if id.term != self.applied().term {
+            self.inherited.store(id.index.saturating_sub(1), Ordering::Relaxed);
+        }
         self.end_applying();
         self.applied.send_replace(id);
+    }
+
+    /// On a leader that has applied an entry of its term: the index of the last entry of earlier terms.
+    pub(crate) fn inherited(&self) -> u64 {
+        self.inherited.load(Ordering::Relaxed)
     }
 
     /// Waits until the entry of this index is applied.

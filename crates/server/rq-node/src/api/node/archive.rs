@@ -59,6 +59,11 @@ impl Node {
         self.inner().state.progress.applied().index
     }
 
+    /// The last entry that precedes the [`Self::leading_term`].
+    pub fn inherited_index(&self) -> u64 {
+        self.inner().state.progress.inherited()
+    }
+
     /// Returns a blocking function that captures the current database on each call. Its first call reads all pages,
     /// with pauses if `gently`.
     pub fn track_pages(

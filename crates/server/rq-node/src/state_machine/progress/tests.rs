@@ -7,6 +7,15 @@ fn entry(index: u64) -> EntryId {
     EntryId { term: 1, index }
 }
 
+#[test]
+fn a_term_inherits_the_entries_before_its_first() {
+    let progress = Progress::new(Some(entry(10)));
+    progress.set_applied(entry(11), 0);
+    progress.set_applied(EntryId { term: 2, index: 12 }, 0);
+    progress.set_applied(EntryId { term: 2, index: 13 }, 0);
+    assert_eq!(progress.inherited(), 11);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_slow_entry_is_reported_until_it_is_applied() {
     let progress = Arc::new(Progress::new(Some(entry(10))));
