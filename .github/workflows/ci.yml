@@ -32,12 +32,15 @@ jobs:
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: Install Rust
         run: |
-          rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt --target aarch64-apple-darwin
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt --target aarch64-apple-darwin
+          rustup default 1.100
       - name: Cache the binaries of the previous release
         uses: actions/cache@v5
         with:
@@ -50,7 +53,7 @@ jobs:
           path: |
             ~/.cache/rq-ci
             ~/.cargo/registry
-          key: dependencies-1.95-${{ matrix.shard }}-${{ runner.arch }}-${{ hashFiles('Cargo.toml', 'Cargo.lock', '.ci/profile.toml') }}
+          key: dependencies-1.100-${{ matrix.shard }}-${{ runner.arch }}-${{ hashFiles('Cargo.toml', 'Cargo.lock', '.ci/profile.toml') }}
       # The external tier creates network namespaces, mounts and control groups.
       - name: Run .ci/run as root
         run: |
@@ -78,8 +81,8 @@ jobs:
           persist-credentials: false
       - name: Install Rust
         run: |
-          rustup toolchain install 1.95 --profile minimal
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal
+          rustup default 1.100
       - name: Run a node
         run: |
           command=$(sed -n 's/^\$ \(cargo run .*\)/\1/p' README.md)
@@ -111,8 +114,8 @@ jobs:
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
       - name: Install Rust and musl
         run: |
-          rustup toolchain install 1.95 --profile minimal --target x86_64-unknown-linux-musl
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal --target x86_64-unknown-linux-musl
+          rustup default 1.100
           sudo apt-get update && sudo apt-get install --yes --no-install-recommends musl-dev
       - name: Run the end-to-end tests on static programs
         run: |

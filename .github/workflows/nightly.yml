@@ -34,8 +34,8 @@ jobs:
           persist-credentials: false
       - name: Install Rust
         run: |
-          rustup toolchain install 1.95 --profile minimal
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal
+          rustup default 1.100
       - name: Run the suite
         run: cargo xtask soak ${{ matrix.suite }}
 
@@ -48,8 +48,8 @@ jobs:
           persist-credentials: false
       - name: Install Rust
         run: |
-          rustup toolchain install 1.95 --profile minimal
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal
+          rustup default 1.100
       - run: .ci/sanitize
 
   current-docker:
@@ -65,8 +65,8 @@ jobs:
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
       - name: Install Rust
         run: |
-          rustup toolchain install 1.95 --profile minimal
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal
+          rustup default 1.100
       - name: Run the Compose scenarios on Debian unstable's Docker
         run: |
           git config --global --add safe.directory '*'
@@ -78,7 +78,7 @@ jobs:
     timeout-minutes: 300
     # The applications are installed from the packages of Debian 12, and mounts need privileges.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     strategy:
       fail-fast: false

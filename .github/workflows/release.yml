@@ -29,8 +29,8 @@ jobs:
           persist-credentials: false
       - name: Install Rust
         run: |
-          rustup toolchain install 1.95 --profile minimal --target ${{ matrix.target }}
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal --target ${{ matrix.target }}
+          rustup default 1.100
       - if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lowdown musl-dev
       - if: runner.os == 'macOS'
@@ -52,7 +52,7 @@ jobs:
     timeout-minutes: 180
     # The image takes its system files from the Debian packages of the build machine. The packages are linked with its
     # glibc, so a newer Debian raises the requirement that man/install.md states.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v5
         with:

@@ -5,10 +5,6 @@
 //! to test. `RQ_HTTP_SCRIPT` and `RQ_LIKE_SQLITE` select scripts of [`http`] and cases of [`like_sqlite`] by a part of
 //! their path.
 
-#![expect(clippy::unwrap_used, reason = "a test helper may panic like the test itself")]
-#![expect(clippy::print_stdout, reason = "a test prints its seed and what it observed")]
-#![expect(clippy::print_stderr, reason = "a test reports which scripts failed")]
-
 #[path = "../support/default_signals.rs"]
 mod default_signals;
 #[path = "../support/direct_loopback.rs"]

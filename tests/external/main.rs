@@ -3,9 +3,6 @@
 //! A test whose prerequisites are missing is reported as *ignored*, with the reason. `RQ_TEST_REQUIRE_ALL=1` makes it
 //! fail instead, with the exceptions of [`skipping`]. `RQ_TEST_OFFLINE=1` treats the registries as unavailable.
 
-#![expect(clippy::unwrap_used, reason = "a test helper may panic like the test itself")]
-#![expect(clippy::print_stdout, reason = "a test prints its seed and what it observed")]
-
 use std::{env, process::ExitCode, time::Instant};
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};

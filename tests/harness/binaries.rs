@@ -16,6 +16,7 @@ use std::{
 };
 
 use escargot::CargoBuild;
+use serde_json::Value;
 
 /// The root of the workspace.
 pub fn workspace_root() -> &'static Path {
@@ -91,12 +92,16 @@ pub fn build(name: &str, profile: &str) -> PathBuf {
 fn build_as_tested(name: &str) -> PathBuf {
     let mut cargo = cargo();
     cargo.args(["test", "--quiet", "--no-run", "--workspace", "--test", name]);
+    cargo.arg("--message-format=json-render-diagnostics");
     let output = cargo.output().unwrap_or_else(|error| panic!("building {name}: {error}"));
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let tests = env::current_exe().expect("a test knows where it is");
-    let folder =
-        tests.parent().and_then(Path::parent).expect("test binaries are in target/PROFILE/deps");
-    folder.join(name)
+
+    // Cargo prints one message for each artifact, among them the program that the test needs.
+    let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
+    let program = messages
+        .flatten()
+        .find(|message| message["target"]["name"] == name && message["target"]["kind"][0] == "bin");
+    program.expect("Cargo has built the program")["executable"].as_str().expect("a path").into()
 }
 
 /// A Cargo command in the workspace root, without the variables that [`without_package_variables`] removes.

@@ -6,8 +6,6 @@
 //! - [`Connection`] is a custom HTTP client, because tests must be able to send malformed requests.
 //! - Functions panic with a message on failure, since their callers are tests.
 
-#![expect(clippy::print_stdout, reason = "injected faults are printed with the test output")]
-
 pub mod app;
 pub mod binaries;
 pub mod cluster;

@@ -639,7 +639,7 @@ fn only_the_outer_crates_read_the_clock_of_jiff() {
     };
     for path in sources().into_iter().filter(|path| !may_read(path)) {
         let code = fs::read_to_string(&path).unwrap();
-        for clock in ["Timestamp::now", "Zoned::now"] {
+        for clock in ["Timestamp::now", "ZonedDateTime::now"] {
             assert!(!code.contains(clock), "{} must get the time as an argument", path.display());
         }
     }

@@ -1,9 +1,6 @@
 //! The suites of the first tier that span several crates: the structure of the repository, generated files, fuzzing,
 //! and a smoke test of the real programs.
 
-#![expect(clippy::unwrap_used, reason = "a test helper may panic like the test itself")]
-#![expect(clippy::print_stderr, reason = "a test prints its seed and what it observed")]
-
 #[path = "../support/deadline.rs"]
 mod deadline;
 #[path = "../support/default_signals.rs"]

@@ -3,7 +3,7 @@
 #   docker build -f bins/rqd/package/Dockerfile -t rq:0.12.0 .
 
 # Needs Rust, a C compiler and CA certificates.
-ARG BUILD_IMAGE=rust:1.95-bookworm
+ARG BUILD_IMAGE=rust:1.100-bookworm
 # Needs a shell with the usual commands, libgcc, and a glibc that is no older than that of BUILD_IMAGE.
 ARG BASE_IMAGE=debian:bookworm-slim
 

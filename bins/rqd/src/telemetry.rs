@@ -285,7 +285,7 @@ impl Visit for Fields {
 fn text_prefix(line: &mut String, component: &str, now: Timestamp, zone: &TimeZone) {
     line.push('[');
     push_escaped(line, component);
-    let time = now.to_zoned(zone.clone());
+    let time = now.to_zoned_datetime(zone.clone());
     // Writing into a string cannot fail.
     let _infallible = write!(line, "] {} ", time.strftime("%Y/%m/%d %H:%M:%S"));
 }

@@ -1,7 +1,6 @@
 //! The connection to the cluster: sends one request at a time, handles Ctrl-C, and tracks which node responded.
 
 use std::{
-    convert::Infallible,
     env,
     io::{self, Read},
     sync::{
@@ -382,7 +381,7 @@ impl Connection {
 
     /// Names the long write, or the lack of a leader, that holds up a statement which begins now,
     /// until the future is dropped.
-    pub(crate) async fn explain_wait(&self) -> Infallible {
+    pub(crate) async fn explain_wait(&self) -> ! {
         let (began, mut last_index) = (Instant::now(), None);
         let watching = long_write::watch(
             || Some(&self.client),
@@ -469,7 +468,7 @@ impl Connection {
 }
 
 /// Shows the elapsed waiting time on the terminal until the future is dropped.
-pub(crate) async fn count_seconds() -> Infallible {
+pub(crate) async fn count_seconds() -> ! {
     struct ElapsedLine(Term);
     impl Drop for ElapsedLine {
         fn drop(&mut self) {
@@ -480,7 +479,7 @@ pub(crate) async fn count_seconds() -> Infallible {
     tokio::time::sleep(PROBE_DELAY).await;
     let can_erase = env::var_os("TERM").is_some_and(|kind| kind != "dumb");
     if !can_erase || !Term::stderr().is_term() {
-        return std::future::pending().await;
+        std::future::pending::<!>().await;
     }
     let shown = ElapsedLine(Term::stderr());
     loop {

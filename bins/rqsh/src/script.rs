@@ -245,7 +245,7 @@ fn begin_of_sql(line: &str) -> Option<usize> {
     let first = rest.split_whitespace().find(|word| !is_flag(word));
     let begin = first.map(|first| first.as_ptr().addr() - line.as_ptr().addr());
     // In psql, `\watch` repeats the previous statement.
-    begin.or(Some(line.len()).filter(|_| name != "\\watch" && !line.ends_with(';')))
+    begin.or((name != "\\watch" && !line.ends_with(';')).then_some(line.len()))
 }
 
 /// Combines a command and its SQL argument into one item.

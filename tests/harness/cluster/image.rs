@@ -172,7 +172,7 @@ fn checksum(start: (u32, u32), bytes: &[u8], big_endian: bool) -> (u32, u32) {
         let bytes = bytes.try_into().expect("four of them");
         if big_endian { u32::from_be_bytes(bytes) } else { u32::from_le_bytes(bytes) }
     };
-    bytes.chunks_exact(8).fold(start, |(first, second), pair| {
+    bytes.as_chunks::<8>().0.iter().fold(start, |(first, second), pair| {
         let first = first.wrapping_add(word(&pair[..4])).wrapping_add(second);
         (first, second.wrapping_add(word(&pair[4..])).wrapping_add(first))
     })

@@ -153,8 +153,8 @@ fn leader_transfer_goes_to_the_leader_and_waits_for_the_election() {
     let target = Server::start(move |request| match request.line.split('?').next().unwrap() {
         "GET /status" => http_response("200 OK", STATUS),
         "GET /nodes" => {
-            let poll = polls
-                .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| (n > 0).then_some(n + 1));
+            let poll =
+                polls.try_update(Ordering::SeqCst, Ordering::SeqCst, |n| (n > 0).then_some(n + 1));
             let leader = [1, 1, 0].get(poll.unwrap_or(0)).copied().unwrap_or(2);
             let mut nodes = [1, 2].map(|id| {
                 let mut node = node(request, id, true);

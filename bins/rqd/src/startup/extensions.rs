@@ -142,7 +142,7 @@ fn unpack_zip(file: File, directory: &Path) -> io::Result<()> {
     let mut archive = zip::ZipArchive::new(file).map_err(io::Error::other)?;
     for number in 0..archive.len() {
         let mut entry = archive.by_index(number).map_err(io::Error::other)?;
-        let name = Path::new(entry.name()).to_owned();
+        let name = Path::new(&*entry.name().map_err(io::Error::other)?).to_owned();
         if !entry.is_file() || !is_flat(&name) {
             return Err(io::Error::other("zip file contains subdirectories"));
         }

@@ -1,7 +1,6 @@
 //! Requests `-heartbeat-url` while this node is the leader and all is well with the cluster.
 
 use std::{
-    convert::Infallible,
     sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
@@ -12,8 +11,8 @@ use super::{RunningNode, cluster::credentials};
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Sends heartbeats until the future is dropped.
-pub(super) async fn run(running: &RunningNode) -> Infallible {
-    let Some(heartbeat) = &running.config.heartbeat else { return std::future::pending().await };
+pub(super) async fn run(running: &RunningNode) -> ! {
+    let Some(heartbeat) = &running.config.heartbeat else { std::future::pending::<!>().await };
     let was_well = AtomicBool::new(true);
     let is_well = || async {
         if !running.node.is_leader() {

@@ -33,8 +33,9 @@ pub(super) fn history(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
     });
     let mut text = String::new();
     for entry in &entries[entries.len().saturating_sub(count.unwrap_or(SHOWN))..] {
-        let mut time =
-            entry.time.map(|time| time.to_zoned(TimeZone::system()).strftime("%F %T").to_string());
+        let mut time = entry
+            .time
+            .map(|time| time.to_zoned_datetime(TimeZone::system()).strftime("%F %T").to_string());
         for line in entry.text.lines() {
             text.push_str(&format!(
                 "{:19}  {}\n",

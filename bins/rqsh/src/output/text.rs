@@ -225,7 +225,7 @@ impl Layout for Text {
                 let names = self.columns.iter().map(|column| Cell::Text(column.name.clone()));
                 let names: Vec<_> = names.collect();
                 // Column names cannot be mistaken for NULL, and need no quotes in list mode.
-                let null = Some(String::new()).filter(|_| self.style.mode == Mode::List);
+                let null = (self.style.mode == Mode::List).then(String::new);
                 let header = Self::new(Style { null, ..self.style.clone() }, self.columns.clone());
                 let mut line = Vec::new();
                 header.push(&mut line, &names);

@@ -5,6 +5,7 @@ use std::{
     fmt,
     path::Path,
     sync::{Arc, Mutex},
+    time::SystemTime,
 };
 
 use bytes::Bytes;
@@ -176,7 +177,7 @@ impl Archive {
 
     /// Stores the local file `source`, with `time` where Litestream looks for it. Returns false if the name is taken.
     pub(crate) fn create(&self, name: &str, source: &Path, time: Timestamp) -> Result<bool, Error> {
-        Ok(self.store.create_from(name, source, time.into(), self.time_metadata(time))?)
+        Ok(self.store.create_from(name, source, system_time(time), self.time_metadata(time))?)
     }
 
     /// The metadata of an object in which Litestream looks for the time of a file.
@@ -228,6 +229,10 @@ impl Archive {
 
 pub(crate) fn json(value: &impl Serialize) -> Bytes {
     serde_json::to_vec(value).expect("all keys are strings").into()
+}
+
+pub(crate) fn system_time(time: Timestamp) -> SystemTime {
+    time.try_into().expect("on Unix, the system's time has the larger range")
 }
 
 impl fmt::Display for Archive {

@@ -77,7 +77,7 @@ fn complete(text: &str, now: Timestamp, local: impl Fn() -> TimeZone) -> Option<
     }
     let of_day =
         ["%H:%M", "%H:%M:%S"].iter().find_map(|format| Time::strptime(format, text).ok())?;
-    let mut latest = now.to_zoned(local()).with().time(of_day).build().ok()?;
+    let mut latest = now.to_zoned_datetime(local()).with().time(of_day).build().ok()?;
     if latest.timestamp() > now {
         latest = latest.yesterday().ok()?;
     }
@@ -90,7 +90,8 @@ fn complete(text: &str, now: Timestamp, local: impl Fn() -> TimeZone) -> Option<
 /// Parses a time with a zone, a time before `now`, or a time as `rqd` logs it, which is in the `local` zone.
 fn time(text: &str, now: Timestamp, local: impl Fn() -> TimeZone) -> Option<Timestamp> {
     if let Some(amount) = text.strip_suffix("ago") {
-        let in_words = || now.to_zoned(TimeZone::UTC).checked_add(text.parse::<Span>().ok()?).ok();
+        let in_words =
+            || now.to_zoned_datetime(TimeZone::UTC).checked_add(text.parse::<Span>().ok()?).ok();
         // The months of a recovery target are calendar months.
         return duration(amount)
             .filter(|_| !amount.contains("mo"))

@@ -4,7 +4,6 @@ mod protection;
 mod pruning;
 
 use std::{
-    convert::Infallible,
     error,
     io::{self, Write},
     path::{Path, PathBuf},
@@ -239,7 +238,7 @@ impl<D: Database> Backups<D> {
     }
 
     /// Reports wrong settings at once, instead of after an interval and minutes of retries.
-    async fn check_access(&self) -> Infallible {
+    async fn check_access(&self) -> ! {
         let store = &self.config.store;
         while let Err(error) = store.check_access().await {
             let failure = (self.database.now(), error.to_string());

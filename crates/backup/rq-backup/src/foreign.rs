@@ -1,6 +1,6 @@
 //! Tracks the last automatic backup of another cluster, so that the health verdict can compare this cluster with it.
 
-use std::{convert::Infallible, sync::Mutex, time::Duration};
+use std::{sync::Mutex, time::Duration};
 
 use rq_blob::Blob;
 use rq_sync::lock;
@@ -147,11 +147,7 @@ impl ForeignBackups {
     }
 
     /// Checks the store whenever this node becomes the leader, and then for as long as there is a foreign backup.
-    pub(crate) async fn watch(
-        &self,
-        config: &BackupConfig,
-        database: &impl Database,
-    ) -> Infallible {
+    pub(crate) async fn watch(&self, config: &BackupConfig, database: &impl Database) -> ! {
         let mut is_checked = false;
         let mut next_check = Instant::now();
         loop {

@@ -87,7 +87,7 @@ impl Keep {
             ("daily", self.daily, |_, time| time.strftime("%Y-%m-%d").to_string()),
             // ISO weeks: a week belongs to the year of its Thursday.
             ("weekly", self.weekly, |_, time| {
-                time.to_zoned(TimeZone::UTC).strftime("%G-W%V").to_string()
+                time.to_zoned_datetime(TimeZone::UTC).strftime("%G-W%V").to_string()
             }),
             ("monthly", self.monthly, |_, time| time.strftime("%Y-%m").to_string()),
             ("yearly", self.yearly, |_, time| time.strftime("%Y").to_string()),

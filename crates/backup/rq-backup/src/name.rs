@@ -8,7 +8,7 @@ const TIME_DIGITS: usize = 14;
 /// Prefixes the file name with a timestamp: `a/db.gz` becomes `a/20260102030405_db.gz`.
 pub(crate) fn stamped(path: &str, time: Timestamp) -> String {
     let (prefix, last) = split(path);
-    let time = time.to_zoned(TimeZone::UTC).strftime("%Y%m%d%H%M%S");
+    let time = time.to_zoned_datetime(TimeZone::UTC).strftime("%Y%m%d%H%M%S");
     format!("{prefix}{time}_{last}")
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn is_stamped(found: &str, path: &str) -> bool {
 pub fn time(found: &str) -> Option<Timestamp> {
     let (digits, _) = digits(split(found).1)?;
     let time = DateTime::strptime("%Y%m%d%H%M%S", digits).ok()?;
-    Some(time.to_zoned(TimeZone::UTC).ok()?.timestamp())
+    Some(time.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp())
 }
 
 /// Splits a file name into its timestamp and the rest.

@@ -203,7 +203,7 @@ impl Client {
     #[must_use]
     pub fn with_server_timeout(self, timeout: Duration) -> Self {
         let default = Params::default().timeout.positive();
-        Self { server_timeout: Some(timeout).filter(|_| Some(timeout) > default), ..self }
+        Self { server_timeout: (Some(timeout) > default).then_some(timeout), ..self }
     }
 
     /// Returns a client that adds a header to each request. An invalid name or value makes the requests fail.

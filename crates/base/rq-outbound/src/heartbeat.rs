@@ -2,7 +2,7 @@
 //!
 //! Whoever knows the URL can suppress the alert, so no message shows any part of it.
 
-use std::{convert::Infallible, fmt, time::Duration};
+use std::{fmt, time::Duration};
 
 use reqwest::{Client, Response, Url, redirect};
 
@@ -62,7 +62,7 @@ impl Heartbeat {
         &self,
         is_well: impl Fn() -> Check,
         warn: impl Fn(&str),
-    ) -> Infallible {
+    ) -> ! {
         let (mut delay, mut is_failing) = (RETRY_DELAYS.0, false);
         loop {
             tokio::time::sleep(delay).await;

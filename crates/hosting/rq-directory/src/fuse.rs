@@ -11,10 +11,10 @@ use std::{
 };
 
 use fuser::{
-    BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
-    INodeNo, InitFlags, KernelConfig, LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr,
-    ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs,
-    ReplyWrite, Request, TimeOrNow, WriteFlags,
+    Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags,
+    KernelConfig, LockOwner, Mode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate,
+    ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request,
+    SecurityContext, SetAttr, TimeOrNow, WriteFlags,
 };
 use rq_mount_protocol::directory::{NAME_BYTES_MAX, ROOT};
 
@@ -82,6 +82,9 @@ impl Dispatcher {
 
 impl Filesystem for Dispatcher {
     fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
+        // The parts of a large direct write must arrive in order, so that a successor sees a prefix of it.
+        config.remove_capabilities(InitFlags::FUSE_ASYNC_DIO);
+
         let optional = InitFlags::FUSE_PARALLEL_DIROPS | InitFlags::FUSE_CACHE_SYMLINKS;
         config.add_capabilities(optional & config.capabilities()).unwrap_or_default();
         let unsupported = |_| io::Error::other("cannot limit the size of FUSE requests");
@@ -119,18 +122,8 @@ impl Filesystem for Dispatcher {
         &self,
         request: &Request,
         ino: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        atime: Option<TimeOrNow>,
-        mtime: Option<TimeOrNow>,
-        _ctime: Option<SystemTime>,
+        SetAttr { mode, uid, gid, size, atime, mtime, .. }: SetAttr,
         _: Option<FileHandle>,
-        _crtime: Option<SystemTime>,
-        _chgtime: Option<SystemTime>,
-        _bkuptime: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
         _kill_suid_gid: bool,
         reply: ReplyAttr,
     ) {
@@ -139,6 +132,7 @@ impl Filesystem for Dispatcher {
             TimeOrNow::SpecificTime(time) => Some(nanoseconds(time)),
             TimeOrNow::Now => Some(now),
         });
+        let mode = mode.map(|mode| mode.bits().into());
         let change = AttributeChange { mode, uid, gid, size, atime, mtime };
         let set = |state: &mut State| {
             state.set_attributes(self.view.id(ino), change).map(|node| attributes(self.view, node))
@@ -157,17 +151,19 @@ impl Filesystem for Dispatcher {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _umask: u32,
+        kind: FileType,
+        mode: Mode,
+        _umask: Mode,
         _device: u32,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         self.serve_new(
             request,
             reply,
             self.view.place(parent, name.as_bytes()),
-            new_file(mode, owner),
+            new_file(kind, mode, owner),
         );
     }
 
@@ -176,16 +172,17 @@ impl Filesystem for Dispatcher {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _umask: u32,
+        mode: Mode,
+        _umask: Mode,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         self.serve_new(
             request,
             reply,
             self.view.place(parent, name.as_bytes()),
-            new_file(mode | libc::S_IFDIR, owner),
+            new_file(FileType::Directory, mode, owner),
         );
     }
 
@@ -196,10 +193,12 @@ impl Filesystem for Dispatcher {
         name: &OsStr,
         target: &Path,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let target = target.as_os_str().as_bytes();
-        let link = NewFile { target, ..new_file(libc::S_IFLNK | 0o777, owner) };
+        let mode = Mode::S_IRWXU | Mode::S_IRWXG | Mode::S_IRWXO;
+        let link = NewFile { target, ..new_file(FileType::Symlink, mode, owner) };
         self.serve_new(request, reply, self.view.place(parent, name.as_bytes()), link);
     }
 
@@ -208,16 +207,17 @@ impl Filesystem for Dispatcher {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _umask: u32,
-        flags: i32,
+        mode: Mode,
+        _umask: Mode,
+        flags: OpenFlags,
         _kill_suid_gid: bool,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let (handle, caching) = handle(flags);
         let create = |state: &mut State| {
-            let file = new_file(mode | libc::S_IFREG, owner);
+            let file = new_file(FileType::RegularFile, mode, owner);
             let (new, generation) = entry(
                 self.view,
                 state.rules.create(self.view.place(parent, name.as_bytes()), file)?,
@@ -274,7 +274,7 @@ impl Filesystem for Dispatcher {
     }
 
     fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
-        let (handle, caching) = handle(flags.0);
+        let (handle, caching) = handle(flags);
         let open = |state: &mut State| state.open(self.view.id(ino), access(handle));
         self.server.serve(0, open, respond!(reply, () => reply.opened(handle, caching)));
     }
@@ -406,13 +406,22 @@ impl Filesystem for Dispatcher {
     }
 }
 
-fn new_file(mode: u32, Owner { uid, gid }: Owner) -> NewFile<'static> {
-    NewFile { mode, uid, gid, target: &[] }
+fn new_file(kind: FileType, mode: Mode, Owner { uid, gid, .. }: Owner) -> NewFile<'static> {
+    let kind = match kind {
+        FileType::RegularFile => libc::S_IFREG,
+        FileType::Directory => libc::S_IFDIR,
+        FileType::Symlink => libc::S_IFLNK,
+        FileType::NamedPipe => libc::S_IFIFO,
+        FileType::Socket => libc::S_IFSOCK,
+        FileType::CharDevice => libc::S_IFCHR,
+        FileType::BlockDevice => libc::S_IFBLK,
+    };
+    NewFile { mode: kind | u32::from(mode.bits()), uid, gid, target: &[] }
 }
 
-fn handle(flags: i32) -> (FileHandle, FopenFlags) {
+fn handle(flags: OpenFlags) -> (FileHandle, FopenFlags) {
     let caching = FopenFlags::FOPEN_KEEP_CACHE;
-    match flags & libc::O_ACCMODE {
+    match flags.0 & libc::O_ACCMODE {
         libc::O_RDONLY => (READ_ONLY, caching | FopenFlags::FOPEN_NOFLUSH),
         libc::O_RDWR => (READ_WRITE, caching),
         _ => (WRITE_ONLY, caching),

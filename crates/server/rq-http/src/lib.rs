@@ -21,6 +21,7 @@
 
 // Proving that a request's future is `Send` descends through all layers of a transaction.
 #![recursion_limit = "256"]
+#![expect(clippy::result_large_err, reason = "the error of a handler is its finished response")]
 
 mod console;
 mod handlers;

@@ -53,7 +53,7 @@ impl FromStr for DateFormat {
         }
 
         // A usable pattern reads what it writes.
-        let sample = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::UTC);
+        let sample = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
         match strtime::format(text, &sample).ok().and_then(|written| convert(text, &written)) {
             Some(_) => Ok(Self::Pattern(text.to_owned())),
             None => Err("expected keep, or the pattern of a whole date or time, such as %d/%m/%Y or '%m/%d/%y %I:%M %p'".to_owned()),

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The candidate value separators.
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// How many rows are sampled to detect the separator.
 const COMPARED_MAX: usize = 100;

@@ -132,7 +132,7 @@ pub async fn unless_stopped<T>(
 /// Waits for a signal, and returns a failure that only names the signal.
 pub async fn stopped() -> Failure {
     require_cleanup();
-    let Err(signal) = catch(pending::<std::convert::Infallible>()).await;
+    let Err(signal) = catch(pending::<!>()).await;
     signal.failure()
 }
 

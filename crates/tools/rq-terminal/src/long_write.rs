@@ -1,7 +1,7 @@
 //! Lets a command wait for a long write, and tells the user that such a write holds up the cluster.
 //! Such a wait has no short timeout, so this module also notices when the cluster has lost its leader.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use rq_api::{
     bodies::{Running, RunningWrite},
@@ -59,7 +59,7 @@ pub fn describe(write: &RunningWrite) -> String {
 pub async fn watch<'a>(
     client: impl Fn() -> Option<&'a Client>,
     mut observe: impl FnMut(Option<RunningWrite>),
-) -> Infallible {
+) -> ! {
     loop {
         sleep(CHECK_INTERVAL).await;
         let Some(client) = client() else { continue };
@@ -67,7 +67,7 @@ pub async fn watch<'a>(
             Ok(write) => observe(write),
             // Each further request would be refused too, and logged by the node.
             Err(Error::Unauthorized { .. } | Error::Refused { status: 404, .. }) => {
-                return std::future::pending().await;
+                std::future::pending::<!>().await;
             }
             Err(_) => observe(None),
         }
@@ -92,7 +92,7 @@ async fn lost_leader(client: &Client) {
 pub async fn report_lost_leader<'a>(
     client: impl Fn() -> Option<&'a Client>,
     say: impl Fn(&str),
-) -> Infallible {
+) -> ! {
     loop {
         sleep(LEADER_CHECK_INTERVAL).await;
         let Some(client) = client() else { continue };

@@ -21,7 +21,7 @@ use super::{
     spool::{FilePlan, SpooledFile},
     upload::Uploads,
 };
-use crate::Error;
+use crate::{Error, archive::system_time};
 
 /// The initial and the maximum delay after a failed file. The delay doubles after each failure.
 const DELAYS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(300));
@@ -152,7 +152,7 @@ pub(super) fn copy_spooled(
     let Some(mut upload) = begin_upload(shared, name, bytes, time)? else { return Ok(false) };
     let mut reader = BufReader::with_capacity(COPY_BYTES, &mut file);
     io::copy(&mut reader, &mut upload).map_err(|error| upload_error(name, error))?;
-    Ok(upload.commit(time.into())?)
+    Ok(upload.commit(system_time(time))?)
 }
 
 impl FilePlan {
@@ -174,7 +174,7 @@ impl FilePlan {
             let failed = |error| upload_error(&name, error);
             self.write(moment, shared, &mut guarded, failed)?;
             file.bytes = guarded.upload.bytes();
-            Ok(guarded.upload.commit(header.time.into())?)
+            Ok(guarded.upload.commit(system_time(header.time))?)
         };
         match uploads.create(&name, &header, create) {
             Err(Error::Database(_) | Error::Interrupted) if !moment.reader.handle().is_open() => {

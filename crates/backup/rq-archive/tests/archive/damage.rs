@@ -127,7 +127,10 @@ fn pruning_keeps_what_recent_points_and_holds_need() {
     let (files, now) = (fixture.catalog().files, Timestamp::now());
     for (file, hours) in files.iter().zip([100, 90, 80, 70, 60, 60, 50]) {
         let time = now - Duration::from_hours(hours);
-        fs::File::open(path(&fixture, file)).unwrap().set_modified(time.into()).unwrap();
+        fs::File::open(path(&fixture, file))
+            .unwrap()
+            .set_modified(time.try_into().unwrap())
+            .unwrap();
     }
     let expired = |keep: &str| fixture.catalog().expired(keep.parse().unwrap(), now).unwrap();
     let places = |keep| {
@@ -172,7 +175,7 @@ fn pruning_follows_the_earlier_of_two_clocks_also_if_the_store_is_full() {
     let metadata =
         fs::read_dir(fixture.path("archive/rq")).unwrap().map(|file| file.unwrap().path());
     for file in points.chain(metadata) {
-        fs::File::open(file).unwrap().set_modified(earlier.into()).unwrap();
+        fs::File::open(file).unwrap().set_modified(earlier.try_into().unwrap()).unwrap();
     }
     assert_eq!(expired(earlier), []);
     assert_eq!(expired(ahead).len(), 5);

@@ -203,7 +203,7 @@ async fn respond(
         }
         Some(Fault::Cut) => {
             let cut = std::io::Error::from(ErrorKind::ConnectionAborted);
-            return Err(HttpError::new(Box::new(cut)));
+            return Err(HttpError::from_std_error(Box::new(cut)));
         }
         Some(Fault::Hangs) => std::future::pending().await,
         Some(Fault::Says(status, code)) => {

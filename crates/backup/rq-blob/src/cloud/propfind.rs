@@ -63,12 +63,13 @@ impl ResourceResponse {
     fn into_resource(self, base: &Url) -> Result<Resource, String> {
         let url = base.join(self.href.trim()).map_err(|error| format!("{}: {error}", self.href))?;
         let groups = || self.propstat.iter().map(|group| &group.prop);
-        let parse_time = |text: &str| DateTimeParser::new().parse_timestamp(text.trim()).ok();
+        let parse_time =
+            |text: &str| DateTimeParser::new().parse_timestamp(text.trim()).ok()?.try_into().ok();
         Ok(Resource {
             path: percent_decode_str(url.path().trim_matches('/')).decode_utf8_lossy().into_owned(),
             is_directory: groups().any(|group| group.resourcetype.collection.is_some()),
             bytes: groups().find_map(|group| group.getcontentlength.trim().parse().ok()),
-            modified: groups().find_map(|group| parse_time(&group.getlastmodified)).map(Into::into),
+            modified: groups().find_map(|group| parse_time(&group.getlastmodified)),
         })
     }
 }

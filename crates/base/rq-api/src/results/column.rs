@@ -87,7 +87,7 @@ impl Columns {
         let name = |&index: &usize| {
             let column = &columns[index];
             let table = column.table.as_deref().filter(|_| qualify);
-            let prefix = table.into_iter().flat_map(|table| table.bytes().chain([b'.']));
+            let prefix = table.into_iter().flat_map(|table| table.bytes().chain(*b"."));
             prefix.chain(column.name.bytes())
         };
         self.order.extend(0..columns.len());

@@ -202,7 +202,7 @@ impl Random {
     fn statement(&mut self) -> Statement {
         let mut statement = Statement::new(format!("s{}", self.text()));
         for _ in 0..self.below(5) {
-            let name = Some(format!("n{}", self.text())).filter(|_| self.below(3) == 0);
+            let name = (self.below(3) == 0).then(|| format!("n{}", self.text()));
             statement.parameters.push(Parameter { name, value: self.value() });
         }
         statement

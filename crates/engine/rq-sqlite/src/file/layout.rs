@@ -44,7 +44,7 @@ pub(crate) fn schema_pages<E>(
         let header = &page[if number == 1 { HEADER_BYTES } else { 0 }..];
         let is_interior = header[0] == INTERIOR;
         let short = |bytes: &[u8]| usize::from(u16::from_be_bytes([bytes[0], bytes[1]]));
-        let pointers = header[if is_interior { 12 } else { 8 }..].chunks_exact(2);
+        let pointers = header[if is_interior { 12 } else { 8 }..].as_chunks::<2>().0.iter();
         let cells = pointers.take(short(&header[3..])).filter_map(|at| page.get(short(at)..));
         if is_interior {
             pending.push(big_endian(header, 8));

@@ -76,7 +76,7 @@ impl OrderCheck {
                         name: table.clone(),
                         c_name: CString::new(table.as_str()).unwrap_or_default(),
                         first_step: step,
-                        recorded: vec![*first..=*last],
+                        recorded: std::iter::once(*first..=*last).collect(),
                         ..DrawnTable::default()
                     }),
                 }

@@ -285,7 +285,7 @@ pub(super) fn prove<E: From<ShrinkRefusal>>(
         let as_tree = Pointer { page: link.page, kind: PageKind::Tree, offset: 0 };
         let mut pointer = None;
         if link.parent_distance == 0 {
-            pointer = Some(as_tree).filter(|_| link.page == 1 || roots.contains_key(&link.page));
+            pointer = (link.page == 1 || roots.contains_key(&link.page)).then_some(as_tree);
         } else if let Some(parent) = step.parent(position)
             && let Some(Pointer { page, kind, .. }) = proven[parent]
         {
@@ -297,7 +297,7 @@ pub(super) fn prove<E: From<ShrinkRefusal>>(
             pointer = found.ok().map(|index| siblings[index]);
         }
         if pointer.is_none() && !link.is_moved && ShrinkRule::ProveWholePath.is_omitted() {
-            pointer = Some(as_tree).filter(|_| pointers(pages, link.page, PageKind::Tree).is_ok());
+            pointer = pointers(pages, link.page, PageKind::Tree).is_ok().then_some(as_tree);
         }
         proven.push(pointer);
     }

@@ -165,8 +165,8 @@ impl Header {
             previous.term,
             previous.index,
         ];
-        for (slot, number) in page[16..].chunks_exact_mut(8).zip(numbers) {
-            slot.copy_from_slice(&number.to_le_bytes());
+        for (slot, number) in page[16..].as_chunks_mut().0.iter_mut().zip(numbers) {
+            *slot = number.to_le_bytes();
         }
         let checksum = crc32c::crc32c(&page[..CHECKSUM_AT]);
         page[CHECKSUM_AT..].copy_from_slice(&checksum.to_le_bytes());

@@ -8,10 +8,10 @@ use std::{
 };
 
 use fuser::{
-    BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
-    INodeNo, InitFlags, KernelConfig, LockOwner, OpenAccMode, OpenFlags, Owner, RenameFlags,
-    ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyLock,
-    ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags,
+    KernelConfig, LockOwner, LockType, Mode, OpenAccMode, OpenFlags, Owner, RenameFlags, ReplyAttr,
+    ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyLock, ReplyOpen,
+    ReplyStatfs, ReplyWrite, Request, SecurityContext, SetAttr, WriteFlags,
 };
 use rq_mount_protocol::rehearsal::Mark;
 use rq_supervisor::{clock, procfs};
@@ -143,6 +143,9 @@ impl FileState {
 
 impl Filesystem for FileServer {
     fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
+        // The WAL is parsed as it is written, so the parts of a large direct write must arrive in order.
+        config.remove_capabilities(InitFlags::FUSE_ASYNC_DIO);
+
         let unsupported = |_| io::Error::other("this kernel's FUSE does not forward POSIX locks");
         config.add_capabilities(InitFlags::FUSE_POSIX_LOCKS).map_err(unsupported)
     }
@@ -178,18 +181,8 @@ impl Filesystem for FileServer {
         &self,
         request: &Request,
         ino: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        _atime: Option<TimeOrNow>,
-        mtime: Option<TimeOrNow>,
-        _ctime: Option<SystemTime>,
+        SetAttr { mode, uid, gid, size, mtime, .. }: SetAttr,
         fh: Option<FileHandle>,
-        _crtime: Option<SystemTime>,
-        _chgtime: Option<SystemTime>,
-        _bkuptime: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
         _kill_suid_gid: bool,
         reply: ReplyAttr,
     ) {
@@ -202,7 +195,7 @@ impl Filesystem for FileServer {
             let new = FileAttr {
                 uid: uid.unwrap_or(old.uid),
                 gid: gid.unwrap_or(old.gid),
-                perm: mode.map_or(old.perm, |mode| (mode & 0o7777) as u16),
+                perm: mode.map_or(old.perm, |mode| mode.bits()),
                 mtime: mtime.map_or(old.mtime, |_| SystemTime::UNIX_EPOCH),
                 ..old
             };
@@ -370,17 +363,16 @@ impl Filesystem for FileServer {
         owner: LockOwner,
         start: u64,
         end: u64,
-        typ: i32,
-        _: u32,
+        lock_type: LockType,
         reply: ReplyLock,
     ) {
         let bytes = if ino == FileKind::Index.inode() { locks::mask(start, end) } else { 0 };
         let holder = Holder { handle: fh.0, owner: owner.0 };
         let mut state = lock(&self.0);
-        let found = match state.rules.test_lock(clock::now(), holder, bytes, lock_kind(typ)) {
-            LockKind::Shared => libc::F_RDLCK,
-            LockKind::Exclusive => libc::F_WRLCK,
-            LockKind::Unlock => libc::F_UNLCK,
+        let found = match state.rules.test_lock(clock::now(), holder, bytes, lock_kind(lock_type)) {
+            LockKind::Shared => LockType::Read,
+            LockKind::Exclusive => LockType::Write,
+            LockKind::Unlock => LockType::Unlock,
         };
         state.run_effects();
         reply.locked(start, end, found, 0);
@@ -394,14 +386,14 @@ impl Filesystem for FileServer {
         owner: LockOwner,
         start: u64,
         end: u64,
-        typ: i32,
+        lock_type: LockType,
         process: u32,
         _: bool,
         reply: ReplyEmpty,
     ) {
         let mut state = lock(&self.0);
         let owner = owner.0;
-        let kind = lock_kind(typ);
+        let kind = lock_kind(lock_type);
         let request = match FileKind::of(ino) {
             Some(FileKind::Index) => {
                 let bytes = locks::mask(start, end);
@@ -424,11 +416,12 @@ impl Filesystem for FileServer {
         _: &Request,
         _: INodeNo,
         name: &OsStr,
-        _: u32,
-        _: u32,
-        _: i32,
+        _: Mode,
+        _: Mode,
+        _: OpenFlags,
         _: bool,
         _: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         reply.error(lock(&self.0).reject_creation(name));
@@ -439,9 +432,10 @@ impl Filesystem for FileServer {
         _: &Request,
         _: INodeNo,
         name: &OsStr,
-        _: u32,
-        _: u32,
+        _: Mode,
+        _: Mode,
         _: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         reply.error(lock(&self.0).reject_creation(name));
@@ -466,10 +460,10 @@ impl Filesystem for FileServer {
     }
 }
 
-fn lock_kind(typ: i32) -> LockKind {
-    match typ {
-        libc::F_RDLCK => LockKind::Shared,
-        libc::F_WRLCK => LockKind::Exclusive,
-        _ => LockKind::Unlock,
+fn lock_kind(lock_type: LockType) -> LockKind {
+    match lock_type {
+        LockType::Read => LockKind::Shared,
+        LockType::Write => LockKind::Exclusive,
+        LockType::Unlock => LockKind::Unlock,
     }
 }

@@ -6,8 +6,9 @@
 use std::{io, net::IpAddr};
 
 use netlink_packet_core::{
-    DecodeError, DefaultNla, Emitable as _, NLA_F_NESTED, NLM_F_ACK, NLM_F_DUMP,
-    NetlinkDeserializable, NetlinkHeader, NetlinkSerializable, NlasIterator, parse_ip,
+    DecodeError, DefaultNla, EmitWriter, Emitable, EncodeError, NLA_F_NESTED, NLM_F_ACK,
+    NLM_F_DUMP, NetlinkDeserializable, NetlinkHeader, NetlinkMessagePayload, Nla as _,
+    NlasIterator, parse_ip,
 };
 use rustix::net::netlink::NETFILTER;
 
@@ -62,14 +63,11 @@ impl Flow {
 }
 
 fn attribute(attributes: &[u8], kind: u16) -> Option<Vec<u8>> {
-    let found =
-        NlasIterator::new(attributes).flatten().find(|attribute| attribute.kind() == kind)?;
+    let found = NlasIterator::new(attributes).ok()?.find(|found| found.kind_bare() == kind)?;
     Some(found.value().to_vec())
 }
 
 impl NetlinkDeserializable for Flow {
-    type Error = DecodeError;
-
     fn deserialize(_: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
         let (&[family, ..], attributes) =
             payload.split_first_chunk::<HEADER_BYTES>().ok_or("a truncated flow")?;
@@ -82,26 +80,23 @@ enum FlowRequest {
     Delete { family: u8, tuple: DefaultNla },
 }
 
-impl NetlinkSerializable for FlowRequest {
+impl NetlinkMessagePayload for FlowRequest {
     fn message_type(&self) -> u16 {
         match self {
             Self::List => GET,
             Self::Delete { .. } => DELETE,
         }
     }
+}
 
-    fn buffer_len(&self) -> usize {
+impl Emitable for FlowRequest {
+    fn emit_value(&self, out: &mut EmitWriter<'_>) -> Result<(), EncodeError> {
         match self {
-            Self::List => HEADER_BYTES,
-            Self::Delete { tuple, .. } => HEADER_BYTES + tuple.buffer_len(),
-        }
-    }
-
-    fn serialize(&self, buffer: &mut [u8]) {
-        buffer.fill(0);
-        if let Self::Delete { family, tuple } = self {
-            buffer[0] = *family;
-            tuple.emit(&mut buffer[HEADER_BYTES..]);
+            Self::List => out.append_zeroed(HEADER_BYTES),
+            Self::Delete { family, tuple } => {
+                out.append(&[*family, 0, 0, 0]);
+                tuple.emit_nested(out)
+            }
         }
     }
 }

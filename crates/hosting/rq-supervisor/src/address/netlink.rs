@@ -7,9 +7,9 @@ use libc::{
     IFA_F_PERMANENT, IFA_FLAGS, IFA_LOCAL, RTM_DELADDR, RTM_GETADDR, RTM_NEWADDR,
 };
 use netlink_packet_core::{
-    DecodeError, DefaultNla, Emitable as _, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE,
-    NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage, NetlinkPayload,
-    NetlinkSerializable, NlasIterator, parse_ip,
+    DecodeError, DefaultNla, EmitWriter, Emitable, EncodeError, NLM_F_ACK, NLM_F_CREATE,
+    NLM_F_DUMP, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
+    NetlinkMessagePayload, NetlinkPayload, NlasIterator, parse_ip,
 };
 use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
 
@@ -29,14 +29,11 @@ pub(super) struct InterfaceAddress {
 }
 
 impl NetlinkDeserializable for InterfaceAddress {
-    type Error = DecodeError;
-
     fn deserialize(_: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
         let (&[_, prefix, flags, _, index @ ..], attributes) =
             payload.split_first_chunk::<HEADER_BYTES>().ok_or("a truncated address")?;
-        let find = |kind| {
-            NlasIterator::new(attributes).flatten().find(|attribute| attribute.kind() == kind)
-        };
+        let find =
+            |kind| NlasIterator::new(attributes).ok()?.find(|found| found.kind_bare() == kind);
         // IPv6 has a local address only on a point-to-point link, where the other attribute is the peer's address.
         let address = parse_ip(
             find(IFA_LOCAL).or_else(|| find(IFA_ADDRESS)).ok_or("an empty address")?.value(),
@@ -55,22 +52,18 @@ struct AddressRequest {
     attributes: Vec<DefaultNla>,
 }
 
-impl NetlinkSerializable for AddressRequest {
+impl NetlinkMessagePayload for AddressRequest {
     fn message_type(&self) -> u16 {
         self.kind
     }
+}
 
-    fn buffer_len(&self) -> usize {
-        HEADER_BYTES + self.attributes.as_slice().buffer_len()
-    }
-
-    fn serialize(&self, buffer: &mut [u8]) {
+impl Emitable for AddressRequest {
+    fn emit_value(&self, out: &mut EmitWriter<'_>) -> Result<(), EncodeError> {
         let family = self.family.as_raw().try_into().expect("the family is IPv4 or IPv6");
-        let (header, attributes) = buffer.split_at_mut(HEADER_BYTES);
-        header.copy_from_slice(
-            [[family, self.prefix, 0, 0], self.interface.to_ne_bytes()].as_flattened(),
-        );
-        self.attributes.as_slice().emit(attributes);
+        out.append(&[family, self.prefix, 0, 0]);
+        out.append(&self.interface.to_ne_bytes());
+        self.attributes.emit_nested(out)
     }
 }
 
@@ -135,7 +128,7 @@ fn request(message: AddressRequest, flags: u16) -> io::Result<Vec<InterfaceAddre
 /// Sends a request to a subsystem, by default that of routing, and returns the messages of the response.
 pub(super) fn exchange<R: NetlinkDeserializable>(
     subsystem: Option<net::Protocol>,
-    message: impl NetlinkSerializable,
+    message: impl NetlinkMessagePayload,
     flags: u16,
 ) -> io::Result<Vec<R>> {
     let socket = net::socket_with(
@@ -144,13 +137,15 @@ pub(super) fn exchange<R: NetlinkDeserializable>(
         SocketFlags::CLOEXEC | SocketFlags::NONBLOCK,
         subsystem,
     )?;
-    let mut message =
-        NetlinkMessage::new(NetlinkHeader::default(), NetlinkPayload::InnerMessage(message));
-    message.header.flags = NLM_F_REQUEST | flags;
-    message.finalize();
+
+    let header = NetlinkHeader::new(NLM_F_REQUEST | flags, 0, 0);
+    let mut encoded = Vec::new();
+    NetlinkMessage::new(header, NetlinkPayload::InnerMessage(message))
+        .emit(&mut encoded)
+        .map_err(io::Error::other)?;
+    net::send(&socket, &encoded, SendFlags::empty())?;
+
     let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
-    message.serialize(&mut buffer[..message.buffer_len()]);
-    net::send(&socket, &buffer[..message.buffer_len()], SendFlags::empty())?;
     let mut messages = Vec::new();
     loop {
         let (length, _) = net::recv(&socket, &mut buffer[..], RecvFlags::empty())?;
@@ -162,7 +157,7 @@ pub(super) fn exchange<R: NetlinkDeserializable>(
                 .unwrap_or_default();
             match response.payload {
                 NetlinkPayload::InnerMessage(message) => messages.push(message),
-                NetlinkPayload::Error(error) if error.code.is_some() => return Err(error.to_io()),
+                NetlinkPayload::Error(error) if !error.is_ack() => return Err(error.to_io()),
                 NetlinkPayload::Error(_) | NetlinkPayload::Done(_) => return Ok(messages),
                 _ => {}
             }

@@ -190,7 +190,7 @@ impl Service {
         let limit = self.limits().bodies_bytes_max;
         let fits = |total: u64| limit == 0 || total.saturating_add(more) <= limit;
         let update = |total| Some(if fits(total) { total + more } else { total - held });
-        self.body_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, update).is_ok_and(fits)
+        self.body_bytes.try_update(Ordering::Relaxed, Ordering::Relaxed, update).is_ok_and(fits)
     }
 
     /// Releases memory reserved by [`Self::hold_body_bytes`].

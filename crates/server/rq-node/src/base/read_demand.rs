@@ -20,8 +20,6 @@ impl ReadDemand {
 
     /// Counts an append, and returns whether the node is unread.
     pub(crate) fn count_append(&self) -> bool {
-        self.0
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
-            .is_err()
+        self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_err()
     }
 }

@@ -382,7 +382,7 @@ fn encode_proofs(proofs: &[Proof]) -> io::Result<[u8; PROOFS_BYTES]> {
     let mut bytes = [0; PROOFS_BYTES];
     // Unused slots get random bytes, to hide how many secrets there are.
     random(&mut bytes[8..])?;
-    for (slot, proof) in bytes[8..].chunks_exact_mut(PROOF_BYTES).zip(proofs) {
+    for (slot, proof) in bytes[8..].as_chunks_mut::<PROOF_BYTES>().0.iter_mut().zip(proofs) {
         slot.copy_from_slice(proof);
     }
     Ok(bytes)

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
 use jiff::{
-    Timestamp, Zoned,
+    Timestamp, ZonedDateTime,
     civil::{DateTime, Time},
 };
 use rq_archive::At;
@@ -145,7 +145,7 @@ fn time(text: &str) -> Result<Timestamp, &'static str> {
     if let Ok(At::Time(time)) = text.parse() {
         return Ok(time);
     }
-    if let Some(time) = local_time(text.trim(), &Zoned::now()) {
+    if let Some(time) = local_time(text.trim(), &ZonedDateTime::now()) {
         return Ok(time);
     }
     // The history has no future, so a duration means that long ago.
@@ -167,7 +167,7 @@ fn end_time(text: &str) -> Result<Timestamp, &'static str> {
     })
 }
 
-fn local_time(text: &str, now: &Zoned) -> Option<Timestamp> {
+fn local_time(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
     // The general parser of a time of day would ignore an offset, and read `12` as noon.
     let of_day =
         || ["%H:%M", "%H:%M:%S%.f"].iter().find_map(|format| Time::strptime(format, text).ok());

@@ -226,6 +226,7 @@ impl Connection {
     }
 
     /// Sends a request and returns the decoded response.
+    #[expect(clippy::result_large_err, reason = "openraft defines the error type")]
     fn call(
         &self,
         lane: Lane,
@@ -474,6 +475,7 @@ fn append_timeout(bytes_in_flight: u64) -> Duration {
 }
 
 /// Sends one append request.
+#[expect(clippy::result_large_err, reason = "openraft defines the error type")]
 fn append(
     connection: &Connection,
     request: AppendEntriesRequest<TypeConfig>,

@@ -60,7 +60,7 @@ pub(crate) async fn choose(
         .await
     {
         Ok(_) if !catalog::is_directory(source) => return Ok(None),
-        Ok(copy) => Some(copy).filter(|_| !prefers_archive),
+        Ok(copy) => (!prefers_archive).then_some(copy),
         Err(Failure {
             exit: Exit::NotFound | Exit::Usage | Exit::Invalid | Exit::Refused, ..
         }) => None,

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt::Write as _};
 
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use rq_api::messages::UnknownParameter;
 use rq_client::Error;
 use rq_history::{
@@ -316,8 +316,8 @@ pub(crate) fn grouped(count: u64) -> String {
 
 /// Formats a time as `--since` accepts it.
 pub(super) fn local_time(time: Timestamp) -> String {
-    let now = Zoned::now();
-    let time = time.to_zoned(now.time_zone().clone());
+    let now = ZonedDateTime::now();
+    let time = time.to_zoned_datetime(now.time_zone().clone());
     time.strftime(if time.date() == now.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" })
         .to_string()
 }

@@ -132,9 +132,7 @@ async fn a_growing_wal_is_released_and_a_hopeless_transfer_fails() {
     let writing = Arc::new(AtomicU64::new(u64::MAX));
     let left = Arc::clone(&writing);
     wires.decide(move |_, _| {
-        if left
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
-            .is_ok()
+        if left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
         {
             writer.apply(&["UPDATE t SET x = randomblob(1000) WHERE id < 50"]);
             let checkpointer = &writer.durability;

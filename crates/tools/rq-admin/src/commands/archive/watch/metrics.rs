@@ -1,9 +1,6 @@
 //! `archive watch --metrics-addr`: serves the metrics of each archive, under the names that `rqd` uses.
 
-use std::{
-    convert::Infallible, future::pending, io, net::SocketAddr, path::Path, sync::Arc,
-    time::Duration,
-};
+use std::{future::pending, io, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use rq_archive::Status;
 use rq_terminal::failure::{Exit, Failure};
@@ -67,12 +64,8 @@ pub(super) async fn bind(address: Option<SocketAddr>) -> Result<Option<TcpListen
 }
 
 /// Serves requests. `watched` labels the metrics of a single file.
-pub(super) async fn serve(
-    listener: Option<TcpListener>,
-    monitor: &Monitor,
-    watched: &Path,
-) -> Infallible {
-    let Some(listener) = listener else { return pending().await };
+pub(super) async fn serve(listener: Option<TcpListener>, monitor: &Monitor, watched: &Path) -> ! {
+    let Some(listener) = listener else { pending::<!>().await };
     let file_name = watched.file_name().unwrap_or_default().display().to_string();
     let mut requests = JoinSet::new();
     loop {

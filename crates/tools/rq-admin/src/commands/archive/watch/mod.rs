@@ -8,10 +8,7 @@ mod scratch;
 mod stale;
 mod target;
 
-use std::{
-    collections::BTreeMap, convert::Infallible, env, future::pending, ops::ControlFlow,
-    time::Duration,
-};
+use std::{collections::BTreeMap, env, future::pending, ops::ControlFlow, time::Duration};
 
 use rq_archive::{Archive, FileProgress, Selection, WatchOptions, Watcher};
 use rq_outbound::Heartbeat;
@@ -275,7 +272,7 @@ async fn serve(
     monitor: &Monitor,
     listener: Option<TcpListener>,
     heartbeat: Option<&Heartbeat>,
-) -> Infallible {
+) -> ! {
     let heartbeats = async {
         let Some(heartbeat) = heartbeat else { return pending().await };
         heartbeat.run(|| async { is_well(args, monitor) }, terminal::warn).await
