@@ -70,12 +70,24 @@ fn need_sqlalchemy() -> Result<(), String> {
 
 pub(crate) fn need_python(name: &str) -> Result<(), String> {
     install(name, "requirements.txt", |place| {
-        let venv = place.join("venv");
-        tool(Command::new("python3").args(["-m", "venv"]).arg(&venv))?;
-        let requirements = source(name).join("requirements.txt");
-        let mut pip = Command::new(venv.join("bin/python"));
-        tool(pip.args(["-m", "pip", "install", "--quiet", "--requirement"]).arg(requirements))
+        create_python_environment(&source(name).join("requirements.txt"), &place.join("venv"))
     })
+}
+
+/// Creates an environment with these requirements. If one of them has no build for the project's Python, the file
+/// `.python-version` beside them names an older version, which comes from conda-forge.
+pub(crate) fn create_python_environment(requirements: &Path, prefix: &Path) -> Result<(), String> {
+    if let Ok(version) = fs::read_to_string(requirements.with_file_name(".python-version")) {
+        let mut micromamba = Command::new("micromamba");
+        micromamba.args(["create", "--quiet", "--yes", "--channel", "conda-forge", "--prefix"]);
+        tool(micromamba.arg(prefix).args([&format!("python={}", version.trim()), "pip"]))?;
+    } else {
+        tool(Command::new("python3").args(["-m", "venv"]).arg(prefix).current_dir(tests_root()))?;
+    }
+
+    let mut pip = Command::new(prefix.join("bin/python"));
+    pip.args(["-m", "pip", "install", "--quiet", "--requirement"]);
+    tool(pip.arg(requirements))
 }
 
 fn need_rqlite_js() -> Result<(), String> {

@@ -6,7 +6,7 @@ use rq_tests::{Node, Process, Random, app};
 use rustix::process::Signal;
 
 use crate::{
-    clients::{install, place, source, tool},
+    clients::{create_python_environment, install, place, source, tool},
     mount::{hosts, need_fuse, text_of},
 };
 
@@ -21,8 +21,11 @@ pub(super) fn need_packages(name: &str, script: &str) -> Result<(), String> {
 }
 
 pub(super) fn need_python(name: &str) -> Result<(), String> {
-    let script = r#"python3 -m venv . && bin/pip install --quiet --no-compile --requirement "$0""#;
-    need_packages(name, script)
+    need_fuse()?;
+    let name = format!("app_python/packages/{name}");
+    install(&name, "packages.txt", |directory| {
+        create_python_environment(&source(&name).join("packages.txt"), directory)
+    })
 }
 
 pub(super) fn need_gitea() -> Result<(), String> {

@@ -1,8 +1,8 @@
 module scenario
 
-go 1.25.11
+go 1.27.0
 
 require (
 	github.com/golang-migrate/migrate/v4 v4.20.1
-	github.com/rqlite/gorqlite v0.0.0-20260504155303-50d445fd0ab9
+	github.com/rqlite/gorqlite v0.0.0-20261020015727-7224ce2bd419
 )
