@@ -97,7 +97,7 @@ fn any_node_accepts_requests_and_names_the_node_that_served_them() {
         }
     }
 
-    let query = "q=SELECT%20a%20FROM%20t&redirect&level=weak";
+    let query = "q=SELECT%20a%20AS%20größe%20FROM%20t&redirect&level=weak";
     let away = second.get(&format!("/db/query?{query}"));
     assert_eq!((away.status, away.body.as_slice()), (301, &b""[..]));
     let location = format!("http://{}/db/query?{query}", first.http_addr());

@@ -21,7 +21,8 @@ pub(crate) fn headers(variable: impl Fn(&str) -> Option<String>) -> Result<Heade
     let Some((name, list)) = set else { return Ok(headers) };
     for (key, value) in pairs(&list).ok_or(ConfigError::Variable(name))? {
         let key = HeaderName::try_from(key).map_err(|_| ConfigError::Variable(name))?;
-        let mut value = HeaderValue::try_from(value).map_err(|_| ConfigError::Variable(name))?;
+        let mut value =
+            HeaderValue::from_bytes(value.as_bytes()).map_err(|_| ConfigError::Variable(name))?;
         value.set_sensitive(true);
         headers.insert(key, value);
     }

@@ -91,7 +91,7 @@ mod tests {
             for method in [Method::POST, Method::DELETE] {
                 let mut request = Request::builder().method(method);
                 for (name, value) in headers.split(' ').filter_map(|pair| pair.split_once('=')) {
-                    request = request.header(name, value);
+                    request = request.header(name, value.as_bytes());
                 }
                 let (head, ()) = request.body(()).unwrap().into_parts();
                 assert_eq!(is_permitted(&head, allowed_origin), expected, "{headers}");

@@ -235,9 +235,9 @@ impl CommonHeaders {
             );
         }
         if let Some(origin) = &options.allow_origin {
-            always.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_str(origin)?);
+            always.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, value_of(origin)?);
         }
-        Ok(Self { always, served_by: HeaderValue::from_str(&options.advertised)? })
+        Ok(Self { always, served_by: value_of(&options.advertised)? })
     }
 
     /// Turns a reply into a response.
@@ -255,7 +255,7 @@ impl CommonHeaders {
                 headers.insert(X_RQLITE_SERVED_BY, self.served_by.clone());
             }
             ServedBy::Leader(address) => {
-                if let Ok(address) = HeaderValue::try_from(address) {
+                if let Ok(address) = value_of(&address) {
                     headers.insert(X_RQLITE_SERVED_BY, address);
                 }
             }
@@ -270,13 +270,13 @@ impl CommonHeaders {
             headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
         }
         // None of these should hold unescaped text from outside; if one does, the header is left out.
-        if let Some(Ok(location)) = reply.location.map(HeaderValue::try_from) {
+        if let Some(Ok(location)) = reply.location.as_deref().map(value_of) {
             headers.insert(header::LOCATION, location);
         }
         if let Some(Ok(error)) = reply.error.map(HeaderValue::try_from) {
             headers.insert(X_RQ_ERROR, error);
         }
-        if let Some(Ok(detail)) = reply.detail.map(HeaderValue::try_from) {
+        if let Some(Ok(detail)) = reply.detail.as_deref().map(value_of) {
             headers.insert(X_RQ_DETAIL, detail);
         }
         if let Some(Ok(writes)) = reply.writes.map(HeaderValue::try_from) {
@@ -303,4 +303,9 @@ impl CommonHeaders {
         *response.headers_mut() = headers;
         response
     }
+}
+
+/// A header value that may hold any UTF-8, as a client's query or a node's name can.
+fn value_of(text: &str) -> Result<HeaderValue, InvalidHeaderValue> {
+    HeaderValue::from_bytes(text.as_bytes())
 }
