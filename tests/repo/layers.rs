@@ -406,7 +406,9 @@ fn every_licence_is_allowed() {
         let licence = package["license"]
             .as_str()
             .unwrap_or_else(|| panic!("{name} does not state its licence"));
-        assert!(is_allowed(licence), "{name}: {licence}");
+        // Only the build script of the tests' S3 server uses this crate, so no program contains it.
+        let is_exempt = name == "colored" && licence == "MPL-2.0";
+        assert!(is_exempt || is_allowed(licence), "{name}: {licence}");
     }
 }
 
