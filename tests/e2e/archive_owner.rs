@@ -187,7 +187,10 @@ fn a_single_node_that_has_stopped_passes_its_archive_on_at_once() {
     rebuilt.restart();
     archive_note(&rebuilt, "restarted");
     let copy = node(&desk).start();
-    wait("the copy does not wait", || copy.log().contains("sign of life"));
+
+    // The copy waits for a sign of life, or has already seen one.
+    let status = format!("rqctl status --host {}", copy.http_addr());
+    wait("the copy does not wait", || desk.ok(&status).contains(" of life"));
     archive_note(&rebuilt, "last");
     assert_eq!(rebuilt.stop(), 0);
     wait("the copy accepts writes", || try_write(&copy).contains(RELEASE));

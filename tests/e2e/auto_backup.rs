@@ -339,7 +339,9 @@ fn maintenance_does_not_trigger_a_backup_of_an_empty_database() {
     node.execute(r#"["ANALYZE"]"#);
     assert_eq!(made(&node), 0);
     node.execute(r#"["CREATE TABLE t (a)"]"#);
-    assert_eq!(made(&node), 1);
+
+    // A backup that begins during that commit has the previous index, and is repeated.
+    assert!(made(&node) > 0);
 }
 
 #[test]
