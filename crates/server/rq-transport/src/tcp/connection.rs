@@ -5,6 +5,8 @@
 //!   response otherwise.
 //! - An abandoned call (one whose caller stopped waiting) still occupies a slot, because the peer is working on it. The
 //!   slot is freed when the response arrives or the call is revoked.
+//! - After a large response on the service lane, no more is read until its caller has taken it. Only the caller can
+//!   count its memory, and a busy node would otherwise collect the results of all its forwarded reads.
 //! - The connection is closed if all its slots are occupied by abandoned calls.
 
 use std::{
@@ -20,17 +22,20 @@ use rq_text::peer::PeerError;
 use tokio::{
     io::{AsyncRead, AsyncWrite, split},
     sync::{Notify, oneshot, watch},
-    time::Instant,
+    time::{Instant, timeout},
 };
 
 use super::{
     PeerSocket, Shared,
     frame::{Frame, FrameError, FrameLimits, FrameReader, Kind, Outgoing, Refusal, Side},
-    limits::{BATCH_BYTES, IDLE_TIMEOUT, IN_FLIGHT_BYTES_MAX, READ_TIMEOUT, in_flight_max},
-    link::{DequeuedCall, Link, Outcome},
+    limits::{
+        BATCH_BYTES, IDLE_TIMEOUT, IN_FLIGHT_BYTES_MAX, LARGE_RESPONSE_BYTES, READ_TIMEOUT,
+        RECEIPT_TIMEOUT, in_flight_max,
+    },
+    link::{Delivery, DequeuedCall, Link},
     meter::{Liveness, Meter, Watchdog},
 };
-use crate::CallError;
+use crate::{CallError, Lane};
 
 /// How a connection ended.
 #[derive(Debug)]
@@ -56,7 +61,7 @@ struct InFlight {
 
 #[derive(Debug)]
 struct InFlightCall {
-    outcome: oneshot::Sender<Outcome>,
+    outcome: oneshot::Sender<Delivery>,
     revocable: bool,
     bytes: usize,
     /// The call's offset in the outgoing byte stream. Once more bytes than this are written, the call may have arrived.
@@ -141,7 +146,16 @@ impl Connection<'_> {
                 }
             };
             match frame.kind {
-                Kind::Response => self.calls.finish(frame.call, Ok(frame.payload)),
+                Kind::Response
+                    if self.link.lane == Lane::Service
+                        && frame.payload.len() >= LARGE_RESPONSE_BYTES =>
+                {
+                    let (receipt, taken) = oneshot::channel();
+                    let delivery = Delivery { outcome: Ok(frame.payload), _receipt: Some(receipt) };
+                    self.calls.finish(frame.call, delivery);
+                    drop(timeout(RECEIPT_TIMEOUT, taken).await);
+                }
+                Kind::Response => self.calls.finish(frame.call, Ok(frame.payload).into()),
                 Kind::Refusal => {
                     let (refusal, reason) = frame.refused();
                     let reason = reason.at(&self.link.to);
@@ -149,7 +163,7 @@ impl Connection<'_> {
                         Refusal::NotStarted => CallError::NotSent(reason),
                         Refusal::Started => CallError::NoResponse(reason.text),
                     };
-                    self.calls.finish(frame.call, Err(error));
+                    self.calls.finish(frame.call, Err(error).into());
                 }
                 Kind::Pong | Kind::Ping | Kind::Request | Kind::Cancel => continue,
             }
@@ -239,14 +253,14 @@ impl Calls {
     }
 
     /// Completes a call. A response to an unknown call is ignored.
-    fn finish(&self, call: u64, outcome: Outcome) {
+    fn finish(&self, call: u64, delivery: Delivery) {
         let mut in_flight = self.lock();
         let Some(call) = in_flight.calls.remove(&call) else { return };
         in_flight.slots -= 1;
         in_flight.bytes -= call.bytes;
         drop(in_flight);
         // The caller may have given up.
-        drop(call.outcome.send(outcome));
+        drop(call.outcome.send(delivery));
     }
 
     /// Frees the slots of all abandoned revocable calls, and returns their IDs.
@@ -268,7 +282,7 @@ impl Calls {
             } else {
                 CallError::NotSent(reason.into())
             };
-            drop(call.outcome.send(Err(error)));
+            drop(call.outcome.send(Err(error).into()));
         }
     }
 
@@ -316,7 +330,7 @@ mod tests {
                 receiver
             });
             calls.fail_all("gone", sent);
-            receivers.map(|mut receiver| match receiver.try_recv().unwrap() {
+            receivers.map(|mut receiver| match receiver.try_recv().unwrap().outcome {
                 Err(CallError::NotSent(_)) => false,
                 Err(CallError::NoResponse(_)) => true,
                 Ok(response) => panic!("{response:?}"),

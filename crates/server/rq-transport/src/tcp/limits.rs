@@ -26,6 +26,10 @@ pub(crate) const PING_AFTER: Duration = Duration::from_secs(1);
 pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// The server closes the connection after this long without incoming data, including pings.
 pub(crate) const SERVER_READ_TIMEOUT: Duration = Duration::from_secs(30);
+/// After a response of this size, a connection waits for the caller to take it.
+pub(crate) const LARGE_RESPONSE_BYTES: usize = 1 << 20;
+/// The limit on that wait. It is below [`READ_TIMEOUT`], because pongs are not read meanwhile.
+pub(crate) const RECEIPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Either side closes the connection if a write makes no progress for this long.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The connection breaks if sent data is unacknowledged for this long.

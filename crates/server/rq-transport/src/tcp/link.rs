@@ -30,6 +30,20 @@ use crate::{CallError, Lane};
 /// The result of a call.
 pub(crate) type Outcome = Result<Bytes, CallError>;
 
+/// An outcome on its way to the caller.
+#[derive(Debug)]
+pub(crate) struct Delivery {
+    pub(crate) outcome: Outcome,
+    /// Dropped when the caller takes the outcome, if the connection waits for that.
+    pub(crate) _receipt: Option<oneshot::Sender<()>>,
+}
+
+impl From<Outcome> for Delivery {
+    fn from(outcome: Outcome) -> Self {
+        Self { outcome, _receipt: None }
+    }
+}
+
 /// The queue and connections for one peer and lane.
 #[derive(Debug)]
 pub(crate) struct Link {
@@ -67,7 +81,7 @@ struct PendingCalls {
 struct QueuedCall {
     request: Bytes,
     revocable: bool,
-    outcome: oneshot::Sender<Outcome>,
+    outcome: oneshot::Sender<Delivery>,
 }
 
 /// A call that a connection has taken.
@@ -77,7 +91,7 @@ pub(crate) struct DequeuedCall {
     pub(crate) request: Bytes,
     /// Whether the call is cancelled when its caller stops waiting.
     pub(crate) revocable: bool,
-    pub(crate) outcome: oneshot::Sender<Outcome>,
+    pub(crate) outcome: oneshot::Sender<Delivery>,
 }
 
 /// The caller's handle to a call. Dropping it abandons the call.
@@ -86,7 +100,7 @@ pub(crate) struct Ticket {
     shared: Arc<Shared>,
     link: Arc<Link>,
     call: u64,
-    outcome: oneshot::Receiver<Outcome>,
+    outcome: oneshot::Receiver<Delivery>,
     revocable: bool,
     is_over: bool,
 }
@@ -310,7 +324,7 @@ impl PendingCalls {
         self.waiting_bytes = 0;
         for (_, waiting) in std::mem::take(&mut self.waiting) {
             // The caller may have stopped waiting.
-            drop(waiting.outcome.send(Err(CallError::NotSent(reason.clone()))));
+            drop(waiting.outcome.send(Err(CallError::NotSent(reason.clone())).into()));
         }
     }
 }
@@ -319,7 +333,7 @@ impl Ticket {
     /// Waits for the response until the deadline.
     pub(crate) async fn outcome(mut self, deadline: Instant) -> Outcome {
         match timeout_at(deadline, &mut self.outcome).await {
-            Ok(Ok(outcome)) => {
+            Ok(Ok(Delivery { outcome, .. })) => {
                 self.is_over = true;
                 return outcome;
             }
@@ -333,7 +347,7 @@ impl Ticket {
                     ));
                 }
                 // The response may have arrived just now.
-                if let Ok(outcome) = self.outcome.try_recv() {
+                if let Ok(Delivery { outcome, .. }) = self.outcome.try_recv() {
                     return outcome;
                 }
                 self.shared.counters.timeouts_no_response.add(1);

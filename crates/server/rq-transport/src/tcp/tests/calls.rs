@@ -26,6 +26,24 @@ async fn calls_on_every_lane_get_a_response() {
     assert!(counters.0["mux"]["bulk_bytes_sent"] > 320_000);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn large_responses_are_read_no_faster_than_their_callers_take_them() {
+    let (server, _) = node(TcpOptions::default()).await;
+    let client = network(TcpOptions::default()).await;
+    let request = Bytes::from(vec![b'x'; 1 << 20]);
+    let make = |_| client.call(call(server.local_addr(), Lane::Service, request.clone(), LONG));
+    let calls: Vec<_> = (0..50).map(make).collect();
+
+    let received = || client.bytes_received(&server.local_addr().to_string(), Lane::Service);
+    eventually("a response arrives", || received() >= 1 << 20).await;
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    assert!(received() < 30 << 20, "{} bytes wait for their callers", received());
+
+    for response in join_all(calls).await {
+        assert_eq!(response, Ok(request.clone()));
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn appends_start_in_order_and_complete_in_any_order() {
     let (server, recorder) = node(TcpOptions::default()).await;
