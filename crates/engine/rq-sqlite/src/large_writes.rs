@@ -33,9 +33,15 @@ pub(crate) fn is_large(bytes: u64) -> bool {
 }
 
 /// Lowers the limits of reads until it is dropped.
-pub(crate) struct LargeWrite(());
+#[derive(Debug)]
+pub struct LargeWrite(());
 
 impl LargeWrite {
+    /// Returns a guard if a write of this size is large. Its request and its log entry hold further copies.
+    pub fn of_size(bytes: u64) -> Option<Self> {
+        is_large(bytes.saturating_mul(3)).then(Self::begin)
+    }
+
     pub(crate) fn begin() -> Self {
         RUNNING.fetch_add(1, Ordering::Relaxed);
         Self(())

@@ -196,7 +196,7 @@ pub use file::sums::{ChangedPage, Sums, canonical, lock_page};
 pub use ids::order::OrderViolation;
 pub use ids::{IdFloor, IdRange, reservations::IdReservations};
 pub use large_blocks::ReleasingAllocator;
-pub use large_writes::{available_to_reads, set_large_write_bytes};
+pub use large_writes::{LargeWrite, available_to_reads, set_large_write_bytes};
 pub use limits::LONGEST_TEXT;
 pub use local_time::{LocalTime, MalformedZone, Zone};
 pub use memory::{DEFAULT_MEMORY, limit_reads};

@@ -38,7 +38,7 @@ use crate::{
     apply::{budget, column_names, compiling_1},
     entry::{EntryRequest, Mode, RESULTS_TOO_LARGE, RequestOutcome, Settings, TimedOutcome},
     error::SqliteError,
-    large_writes::{self, LargeWrite},
+    large_writes::LargeWrite,
     memory,
     meter::Meter,
     rules::PLAIN_SQL,
@@ -292,9 +292,7 @@ impl<'a> Execution<'a> {
         };
         let mut text = SqlText::new(&statement.sql);
         let mut begins_with_read = None;
-        // The request and its log entry hold further copies.
-        let _large_write =
-            large_writes::is_large(3 * copied_bytes(statement)).then(LargeWrite::begin);
+        let _large_write = LargeWrite::of_size(copied_bytes(statement));
         self.values_memory =
             values_memory_limit(statement, self.session.rules(), self.settings.budget.memory);
         let is_old = self.session.rules() < PLAIN_SQL;

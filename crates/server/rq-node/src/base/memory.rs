@@ -183,6 +183,11 @@ impl Reservation {
         self.grow_within(bytes, usize::try_from(limit).unwrap_or(usize::MAX))
     }
 
+    /// Like [`Self::grow_to`], but a result that exceeds the pool needs only the whole pool.
+    pub(crate) fn grow_to_hold_result(&mut self, bytes: usize) -> bool {
+        self.grow_to(bytes.min(self.pool.limit))
+    }
+
     fn grow_within(&mut self, bytes: usize, limit: usize) -> bool {
         // Small steps are postponed, so that rows rarely touch the shared counter.
         let more = bytes.saturating_sub(self.bytes);

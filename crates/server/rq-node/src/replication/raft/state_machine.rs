@@ -15,7 +15,7 @@ use openraft::{
     storage::{EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta},
     type_config::alias::{EntryOf, SnapshotMetaOf, SnapshotOf},
 };
-use rq_sqlite::{Applied, Arrival, Readers};
+use rq_sqlite::{Applied, Arrival, LargeWrite, Readers};
 use rq_sync::lock;
 
 use super::{
@@ -112,13 +112,12 @@ impl StateMachine {
         *lock(&self.deferred_range) = None;
         let mut jobs = Vec::with_capacity(run.len());
         for (entry, responder) in run {
-            let id = entry_id(&entry.log_id);
-            let content = content(entry, &self.memberships)?;
+            let job = job(entry, &self.memberships)?;
             let respond = responder.map(|responder| {
                 Box::new(move |applied: Applied| responder.send(applied))
                     as Box<dyn FnOnce(_) + Send>
             });
-            jobs.push(Job { id, content, respond });
+            jobs.push(Job { respond, ..job });
         }
         self.applier.apply(jobs, is_behind).await.map_err(io::Error::other)
     }
@@ -251,11 +250,12 @@ fn plain_length(entry: &EntryOf<TypeConfig>) -> usize {
 ///
 /// # Errors
 /// The entry's command cannot be decoded.
-fn content(
-    entry: EntryOf<TypeConfig>,
-    memberships: &Mutex<Memberships>,
-) -> Result<Content, io::Error> {
-    Ok(match entry.payload {
+fn job(entry: EntryOf<TypeConfig>, memberships: &Mutex<Memberships>) -> Result<Job, io::Error> {
+    // Reads need some time to give up their memory, so they are told before the entry is decoded.
+    let large_write = LargeWrite::of_size(plain_length(&entry) as u64);
+
+    let id = entry_id(&entry.log_id);
+    let content = match entry.payload {
         EntryPayload::Blank => Content::Blank,
         EntryPayload::Normal(payload) => {
             let command = payload.command().map_err(|error| {
@@ -270,7 +270,8 @@ fn content(
             memberships.previous = std::mem::replace(&mut memberships.current, new);
             Content::Membership(bytes)
         }
-    })
+    };
+    Ok(Job { id, content, respond: None, _large_write: large_write })
 }
 
 /// A range of log entries that the applier reads and applies later. The range can be extended until its end is reached.
@@ -313,9 +314,7 @@ impl DeferredEntries for DeferredRange {
         let (mut jobs, mut bytes) = (Vec::new(), 0);
         for entry in entries {
             bytes += plain_length(&entry);
-            let id = entry_id(&entry.log_id);
-            let content = content(entry, &self.memberships).map_err(|error| error.to_string())?;
-            jobs.push(Job { id, content, respond: None });
+            jobs.push(job(entry, &self.memberships).map_err(|error| error.to_string())?);
             if bytes >= RUN_BYTES_MAX {
                 break;
             }

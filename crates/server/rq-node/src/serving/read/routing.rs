@@ -133,7 +133,7 @@ impl Reads {
         // The other member may have more memory, and send large results faster than they are encoded here.
         let mut memory = self.base.memory.results.reservation();
         if let RpcResponse::Results(results) = &response
-            && !memory.grow_to_at_most_all(results.encoded_len() * FORWARDED_RESULT_COPIES)
+            && !memory.grow_to_hold_result(results.encoded_len() * FORWARDED_RESULT_COPIES)
         {
             let message = "too much memory is in use for other responses; try again later";
             return Err(Error::Refused(Code::Overloaded, message.to_owned()));

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use rq_sqlite::{
-    Applied, Budget, Entry, EntryId, OLDEST_RULES, Operation, RULES_5, RequestOutcome, Settings,
+    Applied, Budget, Entry, EntryId, LargeWrite, OLDEST_RULES, Operation, RULES_5, RequestOutcome,
+    Settings,
 };
 
 use crate::{
@@ -20,6 +21,8 @@ pub(crate) struct Job {
     pub(crate) content: Content,
     /// Receives the outcome, if a client waits for it on this node.
     pub(crate) respond: Option<Respond>,
+    /// Makes reads give up memory for as long as a large entry is decoded.
+    pub(crate) _large_write: Option<LargeWrite>,
 }
 
 impl Job {

@@ -112,7 +112,7 @@ impl DeferredEntries for UntilLent {
         }
         let index = self.next.fetch_add(1, Ordering::Relaxed);
         let id = EntryId { term: 1, index };
-        let job = Job { id, content: Content::Blank, respond: None };
+        let job = Job { id, content: Content::Blank, respond: None, _large_write: None };
         Ok(Vec::from_iter((index < MOST).then_some(job)))
     }
 }
@@ -153,8 +153,12 @@ async fn the_writer_is_lent_in_the_middle_of_a_run() {
             }
         }
     });
-    let blank =
-        |index| Job { id: EntryId { term: 1, index }, content: Content::Blank, respond: None };
+    let blank = |index| Job {
+        id: EntryId { term: 1, index },
+        content: Content::Blank,
+        respond: None,
+        _large_write: None,
+    };
     guard.applier.apply((0..=MOST).map(blank).collect(), false).await.unwrap();
     assert!(borrower.join().unwrap() < MOST, "it was lent after the whole run");
 }
