@@ -49,7 +49,9 @@ pub fn compose_plugin() -> Option<PathBuf> {
 /// Copies files and directories to the same paths below `root`, with the shared libraries that the files need.
 pub fn copy_with_libraries(root: &Path, paths: &[&str]) {
     let script = r#"mkdir -p "$0"; cp -RL --parents "$@" "$0"
-        ldd "$@" 2>/dev/null | grep -o '/[^ ]* (' | tr -d ' (' | sort -u | xargs -r cp -L --parents -t "$0""#;
+        ldd "$@" 2>/dev/null | grep -o '/[^ ]* (' | tr -d ' (' | sort -u | xargs -r cp -L --parents -t "$0"
+        # The loader needs its cache for libraries outside the standard directories.
+        cp --parents /etc/ld.so.cache "$0""#;
     let mut command = Command::new("sh");
     command.args(["-ec", script]).arg(root).args(paths);
     output(command).expect("the files exist");
