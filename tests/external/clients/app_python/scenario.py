@@ -64,7 +64,7 @@ def wait_until(condition: Callable[[], object]) -> None:
         try:
             if condition():
                 return
-        except (OSError, RuntimeError):
+        except OSError, RuntimeError:
             pass
         time.sleep(0.2)
     assert condition()

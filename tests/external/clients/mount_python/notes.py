@@ -19,5 +19,5 @@ while True:
                 os.fsync(file)
             database.execute("INSERT INTO notes VALUES (?)", [number])
             connection.sendall(socket.gethostname().encode())
-        except (ConnectionError, TimeoutError, ValueError):
+        except ConnectionError, TimeoutError, ValueError:
             pass
