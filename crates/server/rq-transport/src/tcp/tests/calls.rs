@@ -36,7 +36,7 @@ async fn large_responses_are_read_no_faster_than_their_callers_take_them() {
 
     let received = || client.bytes_received(&server.local_addr().to_string(), Lane::Service);
     eventually("a response arrives", || received() >= 1 << 20).await;
-    tokio::time::sleep(Duration::from_millis(500)).await;
+    sleep(Duration::from_millis(500)).await;
     assert!(received() < 30 << 20, "{} bytes wait for their callers", received());
 
     for response in join_all(calls).await {
