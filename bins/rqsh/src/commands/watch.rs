@@ -106,7 +106,8 @@ fn poll(shell: &mut Shell, options: &WatchOptions, statement: &Statement) -> Res
             break;
         }
         if shell.target.viewport().is_some() && !options.shows_changes {
-            let (now, seconds) = (jiff::ZonedDateTime::now(), options.interval.as_secs_f64());
+            let now = jiff::ZonedDateTime::now();
+            let seconds = options.interval.as_secs_f64();
             shell.say(&format!("at {}, every {seconds} s; Ctrl-C stops", now.strftime("%T")));
         }
         shell.connection.wait(async {

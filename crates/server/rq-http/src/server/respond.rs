@@ -305,7 +305,7 @@ impl CommonHeaders {
     }
 }
 
-/// A header value that may hold any UTF-8, as a client's query or a node's name can.
+/// Converts text to a header value. Unlike `HeaderValue::from_str`, this accepts non-ASCII characters.
 fn value_of(text: &str) -> Result<HeaderValue, InvalidHeaderValue> {
     HeaderValue::from_bytes(text.as_bytes())
 }

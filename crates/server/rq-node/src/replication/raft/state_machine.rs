@@ -251,7 +251,7 @@ fn plain_length(entry: &EntryOf<TypeConfig>) -> usize {
 /// # Errors
 /// The entry's command cannot be decoded.
 fn job(entry: EntryOf<TypeConfig>, memberships: &Mutex<Memberships>) -> Result<Job, io::Error> {
-    // Reads need some time to give up their memory, so they are told before the entry is decoded.
+    // Reads take time to release memory, so their limits are lowered before the entry is decoded.
     let large_write = LargeWrite::of_size(plain_length(&entry) as u64);
 
     let id = entry_id(&entry.log_id);

@@ -21,7 +21,7 @@ pub(crate) struct Job {
     pub(crate) content: Content,
     /// Receives the outcome, if a client waits for it on this node.
     pub(crate) respond: Option<Respond>,
-    /// Makes reads give up memory for as long as a large entry is decoded.
+    /// For a large entry, lowers the memory limits of reads until the job is dropped.
     pub(crate) _large_write: Option<LargeWrite>,
 }
 
