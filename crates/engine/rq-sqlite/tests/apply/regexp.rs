@@ -21,6 +21,9 @@ fn patterns_match_in_linear_time_or_are_rejected() {
         (r"'a' REGEXP '(?-u)^[\w.-]{1,255}$'", Ok(Value::Integer(1))),
         ("'a' REGEXP x'ff'", Err("invalid REGEXP")),
         ("'a' REGEXP '(a{1000}){1000}'", Err("REGEXP pattern too complex")),
+        // These fit only because the common repetition is compiled once. `regex-syntax` 0.8.12 compiles it twice.
+        (r"'x.jpg' REGEXP '^(\w{1,64}\.jpg|\w{1,64}\.png)$'", Ok(Value::Integer(1))),
+        (r"'x@b.org' REGEXP '^\w{1,64}@a\.com$|^\w{1,64}@b\.org$'", Ok(Value::Integer(1))),
     ] {
         match (&engine.run(unified(&[&format!("SELECT {expression}")]))[0], expected) {
             (Outcome::Rows(rows), Ok(value)) => assert_eq!(rows.rows, [[value]], "{expression}"),
