@@ -155,6 +155,51 @@ fn a_copy_of_an_earlier_term_names_the_release_at_once() {
     assert!(!copy.log().contains("takes the archive over within"), "{}", copy.log());
 }
 
+/// Restarts a node twice, and archives a note in each term.
+fn advance_two_terms(node: &mut Node) {
+    for _ in 0..2 {
+        node.restart();
+        archive_note(node, "lost");
+        node.kill();
+    }
+}
+
+#[test]
+fn a_rollback_by_several_terms_in_the_same_directory_needs_no_release() {
+    let desk = Desk::new();
+    let mut original = original_and_copy(&desk, "1h");
+    advance_two_terms(&mut original);
+
+    let directory = original.directory().display().to_string();
+    desk.ok(&format!("find {directory} -mindepth 1 -delete; cp -a copy/. {directory}"));
+    original.restart();
+    archive_note(&original, "new");
+    assert_eq!(newest_notes(&desk), "old new");
+    assert!(has_hold(&desk));
+    assert!(status(&desk, &original).contains("was rolled back"));
+}
+
+#[test]
+fn a_larger_cluster_of_an_earlier_term_places_the_hold_before_an_election_can_hide_it() {
+    let desk = Desk::new();
+    let mut original = original_and_copy(&desk, "1h");
+    original.restart();
+    node(&desk).flags(["-raft-non-voter", "-join", original.raft_addr()]).start().kill();
+    original.kill();
+    desk.ok(&format!("cp -a {} two-members", original.directory().display()));
+    advance_two_terms(&mut original);
+
+    let copy = start_copy(&desk, "two-members");
+    wait("no hold is placed", || has_hold(&desk));
+    wait("the rollback is not reported", || status(&desk, &copy).contains("was rolled back"));
+    assert!(status(&desk, &copy).contains("rqctl archive release"));
+    assert_eq!(newest_notes(&desk), "old lost lost");
+
+    desk.expect("rqctl archive release archive --yes", 0, "was released");
+    archive_note(&copy, "new");
+    assert_eq!(newest_notes(&desk), "old new");
+}
+
 #[test]
 fn an_outdated_copy_of_a_larger_cluster_waits_for_the_writer() {
     let desk = Desk::new();

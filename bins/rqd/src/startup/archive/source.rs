@@ -20,6 +20,14 @@ impl Database for ArchiveSource {
         Some(Leadership { term: Some(self.node.leading_term()?) })
     }
 
+    fn confirm_leadership(&self, leadership: &Leadership) -> bool {
+        // Spawn a task, which ends with the runtime: a timer that outlives the runtime panics.
+        let node = self.node.clone();
+        let confirming = self.runtime.spawn(async move { node.confirm_leadership().await });
+        let is_confirmed = self.runtime.block_on(confirming).unwrap_or(false);
+        is_confirmed && self.leadership().as_ref() == Some(leadership)
+    }
+
     fn owner(&self) -> String {
         format!("cluster {}", self.node.cluster_id().unwrap_or_default())
     }

@@ -147,11 +147,12 @@ fn check_permission(
         lock(&shared.status).foreign = None;
     }
 
+    // A writer on this site has ended, so its later term means that the data has gone back in time.
+    let is_own_site = head.site.is_some() && head.site == shared.site;
+    let has_successor = leadership.term < head.term && !is_own_site;
     let is_outdated = match leadership.term {
         // The assessment holds only for a node that has been the leader throughout.
-        Some(_) => {
-            leadership.term < head.term || shared.database.leadership().as_ref() != Some(leadership)
-        }
+        Some(_) => has_successor || shared.database.leadership().as_ref() != Some(leadership),
         None => attempt == ClaimAttempt::Repeated && head.process != shared.started,
     };
     let rebuild = match standing {

@@ -83,8 +83,10 @@ pub(super) fn is_suspected(shared: &ServiceState, head: &Head) -> bool {
         return true;
     }
 
-    // A follower may lag, and so may a leader that has not heard of its successor yet.
-    let Some(leadership) = database.leadership().filter(|own| own.term >= head.term) else {
+    // A follower may lag, and so may a leader that has not heard of its successor yet. But if a
+    // quorum confirms a leader of an earlier term than the head's, the cluster has gone back in time.
+    let is_current = |own: &Leadership| own.term >= head.term || database.confirm_leadership(own);
+    let Some(leadership) = database.leadership().filter(is_current) else {
         forget(shared);
         return false;
     };

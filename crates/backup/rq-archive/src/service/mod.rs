@@ -94,6 +94,10 @@ pub type TakeSnapshot = Box<dyn FnMut() -> Result<TrackedSnapshot, Error> + Send
 pub trait Database: Send + Sync + 'static {
     /// `Some` while this process should write the archive.
     fn leadership(&self) -> Option<Leadership>;
+    /// Whether a quorum confirms, after this call has begun, that no later leader exists.
+    fn confirm_leadership(&self, _leadership: &Leadership) -> bool {
+        false
+    }
     /// The identity of the database: "cluster ID" or "file PATH".
     fn owner(&self) -> String;
     /// Where the node runs; `None` for a plain file.

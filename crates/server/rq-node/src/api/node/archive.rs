@@ -30,6 +30,12 @@ impl Node {
         .then_some(term)
     }
 
+    /// Asks a quorum whether this node is still the leader.
+    #[crate::boxed]
+    pub async fn confirm_leadership(&self) -> bool {
+        self.inner().replication.consensus.confirm().await.is_ok()
+    }
+
     /// Makes this node refuse all writes and loads with this message, or accept them again. Returns
     /// whether that is a change.
     pub fn refuse_writes(&self, reason: Option<&str>) -> bool {

@@ -71,6 +71,7 @@ pub(super) fn configure(timing: &Timing) -> Result<(Config, Timeouts), String> {
         purge_batch_size: 1,
         replication_lag_threshold: 1_000_000,
         enable_pre_vote: Some(true),
+        // A restarted leader must begin a new term: the archive detects a rollback by the entries of earlier ones.
         enable_leader_restore: Some(false),
         ..Config::default()
     };
