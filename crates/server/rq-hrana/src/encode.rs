@@ -102,7 +102,7 @@ impl Json {
         } else if self.share.hold(self.bytes.len()) {
             return Ok(());
         } else {
-            "too much memory is in use for other responses".to_owned()
+            "too much memory is in use for other responses or a large write".to_owned()
         };
         let message = format!("{message}; only the result is missing, and a write is not undone");
         Err(HranaError::new(RESPONSE_TOO_LARGE, message))

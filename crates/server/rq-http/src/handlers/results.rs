@@ -156,7 +156,9 @@ pub(crate) fn reply(call: &HttpCall<'_>, results: Results, summary: ExecutionSum
         // Nothing was done, so the client can safely retry.
         Ok(encoded) if encoded.exceeded_budget && summary.is_without_effect() => {
             call.service.metrics.overloads.increment();
-            error::overloaded("too much memory is in use for other responses; try again later")
+            error::overloaded(
+                "too much memory is in use for other responses or a large write; try again later",
+            )
         }
         Ok(encoded) => Reply {
             error: encoded

@@ -310,8 +310,10 @@ fn the_total_size_of_responses_is_limited() {
     slow.send(format!("GET {large} HTTP/1.1\r\nHost: x\r\n\r\n"));
     eventually("the response is built", || (40_000_000..64_000_000).contains(&held()));
     let response = fixture.get(large);
-    response
-        .expect_text_error(503, "too much memory is in use for other responses; try again later");
+    response.expect_text_error(
+        503,
+        "too much memory is in use for other responses or a large write; try again later",
+    );
     assert_eq!(response.header("Retry-After"), Some("1"));
     assert_eq!(response.header("X-Rq-Error"), Some("overloaded; outcome=not-done"));
     // A write still takes effect, and the response says so.

@@ -135,7 +135,8 @@ impl Reads {
         if let RpcResponse::Results(results) = &response
             && !memory.grow_to_hold_result(results.encoded_len() * FORWARDED_RESULT_COPIES)
         {
-            let message = "too much memory is in use for other responses; try again later";
+            let message =
+                "too much memory is in use for other responses or a large write; try again later";
             return Err(Error::Refused(Code::Overloaded, message.to_owned()));
         }
         let (results, served) = decode_results(&member.raft_addr, response)?;
