@@ -10,7 +10,7 @@ use rq_tests::{Node, Request, Response};
 use serde_json::{Value, json};
 
 use crate::{
-    desk::Desk,
+    desk::{Desk, after},
     hrana::Stream,
     members::{three, wait},
 };
@@ -301,6 +301,20 @@ fn rqctl_writes_no_grant_that_would_not_restrict() {
     let (code, output) = desk.run("rqctl user revoke till select:orders.id --yes");
     assert!(code != 0 && output.contains("wider permission"), "{output}");
     desk.expect("rqctl user revoke till select:orders --yes", 0, "are now: insert:orders");
+}
+
+#[test]
+fn revoking_a_grant_removes_the_narrower_ones_that_it_includes() {
+    let desk = Desk::new();
+    desk.ok("rqctl user add till --generate --grant select:a.x,select:a.y,select:b.x,update:a.x,select:c");
+    for (revoked, remaining) in [
+        ("select:a.y", "select:a.x, select:b.x, update:a.x, select:c"),
+        ("select:A", "select:b.x, update:a.x, select:c"),
+        ("select:*", "update:a.x"),
+    ] {
+        let output = desk.ok(&format!("rqctl user revoke till '{revoked}' --yes"));
+        assert_eq!(after(&output, "are now: "), remaining);
+    }
 }
 
 #[test]

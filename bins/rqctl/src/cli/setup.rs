@@ -241,6 +241,8 @@ pub enum UserCommand {
     /// Give permissions to a user
     Grant(UserPermissions),
     /// Take permissions from a user
+    ///
+    /// Revoking a grant on a table also revokes it on the table's columns, and * revokes it on all tables.
     Revoke(UserPermissions),
 }
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use rq_admin::Context;
-use rq_sql::grants::{Grant, TableGrants};
+use rq_sql::grants::{ALL_TABLES, Grant, TableGrants};
 use rq_terminal::{
     failure::{Exit, Failure},
     password_prompt::ask_password,
@@ -231,6 +231,15 @@ fn is_same_permission(a: &str, b: &str) -> bool {
         || (!a.starts_with("app:") && a.eq_ignore_ascii_case(b))
 }
 
+/// Whether `held` is a grant on a table or a column that the grant `wider` includes.
+fn is_part_of(held: &str, wider: &str) -> bool {
+    let (Ok(Some(held)), Ok(Some(wider))) = (Grant::parse(held), Grant::parse(wider)) else {
+        return false;
+    };
+    let has_table = wider.table == ALL_TABLES || wider.table == held.table;
+    has_table && wider.column.is_none() && wider.privilege == held.privilege
+}
+
 /// Refuses permissions that would make the nodes reject the file.
 fn check_permissions(users: &mut UsersFile, name: &str) -> Result<(), Failure> {
     let permissions = users.find(name).map(|entry| entry.permissions()).unwrap_or_default();
@@ -258,7 +267,7 @@ fn change_permissions(
     let mut held = entry.permissions();
     for permission in permissions {
         if !is_grant {
-            held.retain(|held| !is_same_permission(held, permission));
+            held.retain(|it| !is_same_permission(it, permission) && !is_part_of(it, permission));
         } else if !held.iter().any(|held| is_same_permission(held, permission)) {
             held.push(permission.clone());
         }
