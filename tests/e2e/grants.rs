@@ -268,6 +268,20 @@ fn the_tools_work_within_the_grants() {
 }
 
 #[test]
+fn an_import_needs_no_access_to_the_sequences_of_other_tables() {
+    let (node, desk) = single(&[]);
+    admin(&node, "CREATE TABLE log (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+    write_users(&desk, "select:*,insert:*");
+    wait("the file is not reloaded", || {
+        desk.run(&by("till", "rqsh -c 'SELECT * FROM log'")).0 == 0
+    });
+
+    fs::write(desk.path("a.csv"), "id,city\n,Rome\n2,Bern\n").unwrap();
+    desk.ok(&by("till", "rqctl load a.csv --table customers --existing skip"));
+    assert_eq!(admin(&node, "SELECT group_concat(city) FROM customers"), "Oslo,Bern,Rome");
+}
+
+#[test]
 fn doctor_and_status_report_mistakes_in_the_users_file() {
     let (node, desk) = single(&[]);
     write_users(&desk, "select:prodcts,select:orders.totl,select:ORDERS.Id,insert:*");

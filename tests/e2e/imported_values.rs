@@ -252,6 +252,47 @@ fn no_row_is_inserted_twice_and_the_counts_are_true() {
 }
 
 #[test]
+fn converted_dates_are_not_matched_with_keys_in_another_spelling() {
+    let place = Place::new();
+    let import = |text: &str, flags: &str| {
+        let words: Vec<_> = ["--table", "t"].into_iter().chain(flags.split_whitespace()).collect();
+        place.load("a.csv", text, &words)
+    };
+    let create = |definition: &str| {
+        let script = format!("DROP TABLE IF EXISTS t; CREATE TABLE t {definition}");
+        assert_eq!(place.run(binaries::rqsh(), &["-c", &script]).0, 0);
+    };
+    let count = || place.node.value("SELECT count(*) FROM t");
+
+    // The first import stores the text as it is, as all imports of 0.11.0 did.
+    for (definition, text, flags) in [
+        ("(d DATE PRIMARY KEY, v)", "d,v\n31.01.2024,1\n", "--existing skip"),
+        ("(d DATETIME, v, UNIQUE (v, d))", "d,v\n2024/01/31 9:05,1\n", "--existing update"),
+        ("(d DATE UNIQUE, v)", "d,v\n20240131,1\n", "--existing skip --date-format %Y%m%d"),
+    ] {
+        create(definition);
+        assert_eq!(import(text, "--date-format keep").0, 0);
+        let (code, said) = import(text, flags);
+        assert!(code == 8 && said.contains("Pass --date-format keep"), "{definition}: {said}");
+
+        let script = format!("BEGIN;\n.import {flags} a.csv t\nCOMMIT;");
+        let (code, _, said) = place.run(binaries::rqsh(), &["-c", &script]);
+        assert!(code == 8 && said.contains("Pass --date-format keep"), "{definition}: {said}");
+
+        assert_eq!(import(text, "--existing skip --date-format keep").0, 0);
+        assert_eq!(count(), 1, "{definition}");
+    }
+
+    // The other remedy works too. Text that is no date, and dates outside of the key, are harmless.
+    create("(d DATE PRIMARY KEY, v DATE)");
+    let text = "d,v\n31.01.2024,31.01.2024\n";
+    assert_eq!(import(&format!("{text}unknown,\n"), "--date-format keep").0, 0);
+    place.node.execute(r#"["UPDATE t SET d = '2024-01-31' WHERE d = '31.01.2024'"]"#);
+    let (code, said) = import(text, "--existing update");
+    assert_eq!((code, count()), (0, 2.into()), "{said}");
+}
+
+#[test]
 fn a_repaired_orphan_does_not_hide_a_new_one() {
     let place = Place::new();
     place.node.execute(

@@ -114,6 +114,10 @@ fn import_in_transaction(
         Ok(())
     })?;
     let Some(mut plan) = plan else { return Ok(()) };
+    for key in plan.date_keys() {
+        let stored = shell.look_up_live(key.query())?.rows;
+        key.expect_converted(stored.into_iter().map(cells).collect())?;
+    }
 
     shell.allow_later_parents(table)?;
     let statements = std::mem::take(&mut plan.statements);

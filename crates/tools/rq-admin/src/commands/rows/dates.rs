@@ -17,6 +17,8 @@ pub(super) struct Dates {
     pub(super) formats: Vec<DateFormat>,
     /// For each spelling in [`YEAR_LAST`], the index of the pattern that the column's values have proven.
     orders: [Option<usize>; YEAR_LAST.len()],
+    /// Whether a date of the file is stored in another spelling.
+    pub(super) has_converted: bool,
 }
 
 /// What a value for a date or time column is.
@@ -78,6 +80,11 @@ impl Dates {
             Some(reading) => Meaning::Date(reading),
             None => Meaning::Unreadable,
         }
+    }
+
+    /// Whether this text is a date that would be stored in another spelling.
+    pub(super) fn would_convert(&self, text: &str) -> bool {
+        matches!(self.meaning(text), Meaning::Date(_))
     }
 
     /// Converts a value that is not blank, or returns it as the error if it is no date, time or number.
@@ -142,6 +149,8 @@ impl Dates {
     /// # Errors
     /// The values are ambiguous, or contradict each other.
     pub(super) fn settle(&mut self, name: &str, found: &DateStats) -> Result<(), FileError> {
+        self.has_converted = found.converted.count > 0;
+
         let wrong = |first: &Tally, reason: String| {
             Err(FileError::line(first.line, format!("column {name}: {:?} {reason}", first.text)))
         };

@@ -35,7 +35,7 @@ pub(super) struct Keys {
     rowid: Option<String>,
     /// Whether a column may have a collation.
     has_collations: bool,
-    /// Whether the database has `sqlite_sequence`.
+    /// Whether the table may have a row in `sqlite_sequence`.
     has_sequences: bool,
     /// The default of each column that has one, as SQL.
     defaults: BTreeMap<String, String>,
@@ -47,7 +47,8 @@ impl Keys {
         let sql = "SELECT 'key', '', name, 0 FROM pragma_table_info(?1) WHERE pk UNION ALL \
                    SELECT 'rowid', '', name, 0 FROM pragma_table_info(?1) \
                    WHERE pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk') UNION ALL \
-                   SELECT 'sequences', '', '', 0 FROM sqlite_schema WHERE name = 'sqlite_sequence' UNION ALL \
+                   SELECT 'sequences', '', '', 0 FROM sqlite_schema WHERE name = 'sqlite_sequence' AND EXISTS \
+                   (SELECT 1 FROM sqlite_schema WHERE name = ?1 COLLATE NOCASE AND sql LIKE '%autoincrement%') UNION ALL \
                    SELECT 'collations', '', '', 0 FROM sqlite_schema \
                    WHERE name = ?1 COLLATE NOCASE AND sql LIKE '%collate%' UNION ALL \
                    SELECT 'required', '', name, 0 FROM pragma_table_info(?1) WHERE \"notnull\" AND NOT pk AND dflt_value IS NULL UNION ALL \
@@ -95,6 +96,11 @@ impl Keys {
         definitions.retain(|(name, _)| found.partial.contains(name));
         found.coverage = definitions.iter().filter_map(|(_, sql)| coverage_of(sql)).collect();
         found
+    }
+
+    /// Whether this column is a part of a key.
+    pub(super) fn include(&self, column: &String) -> bool {
+        self.keys.values().any(|key| key.contains(column))
     }
 
     /// Rejects a file that contains no complete key, since all its rows would be inserted as duplicates.
@@ -147,7 +153,7 @@ impl Keys {
                 continue;
             }
             // An index is used only with the column's own collation, which may ignore differences.
-            if self.keys.values().any(|key| key.contains(&column.name)) {
+            if self.include(&column.name) {
                 tests.push(format!("{name} IS {value}"));
             }
             tests.push(format!("{name} IS {value} COLLATE BINARY"));

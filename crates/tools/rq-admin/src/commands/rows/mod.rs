@@ -8,6 +8,7 @@
 //! Values are stored as the file has them, or `notes` says what was decided from their `stats`, and how to override it.
 
 mod check;
+mod date_keys;
 mod dates;
 mod header;
 mod inserts;
@@ -42,7 +43,6 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-pub use self::plan::Plan;
 use self::{
     check::Checked,
     job::{Job, failure, inserted, invalid, omitted, unreadable},
@@ -51,6 +51,7 @@ use self::{
     send::Sender,
     table::Table,
 };
+pub use self::{date_keys::DateKey, plan::Plan};
 use super::restore::replication::wait_for_replication;
 use crate::{Context, Location, backup::spool, cli, foreign_keys::begin_review};
 
@@ -84,6 +85,9 @@ pub async fn load(
         schema.push(first_rows(client.query(&[query], &Params::default()).await?)?);
     }
     let (job, file, checked) = prepare(context, path, table, rows, schema).await?;
+    for key in DateKey::all_of(&checked) {
+        key.expect_converted(first_rows(client.query(&[key.query()], &Params::default()).await?)?)?;
+    }
     let table = &checked.table;
     if is_previewed(context, &checked, rows)? {
         return Ok(());

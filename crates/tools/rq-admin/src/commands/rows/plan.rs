@@ -8,6 +8,7 @@ use rq_terminal::failure::Failure;
 
 use super::{
     check::Checked,
+    date_keys::DateKey,
     inserts::Builder,
     job::{Job, failure, inserted, invalid, omitted},
     preview,
@@ -67,6 +68,11 @@ impl Plan {
             existing: job.rows.existing,
             checked: checked.clone(),
         })
+    }
+
+    /// The keys to check before the statements run.
+    pub fn date_keys(&self) -> Vec<DateKey> {
+        DateKey::all_of(&self.checked)
     }
 
     /// The file and line that the statement at `index` comes from.
