@@ -182,7 +182,7 @@ fn a_rollback_by_several_terms_in_the_same_directory_needs_no_release() {
 #[test]
 fn a_larger_cluster_of_an_earlier_term_places_the_hold_before_an_election_can_hide_it() {
     let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "1h");
+    let mut original = original_and_copy(&desk, "2s");
     original.restart();
     node(&desk).flags(["-raft-non-voter", "-join", original.raft_addr()]).start().kill();
     original.kill();
