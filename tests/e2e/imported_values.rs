@@ -269,15 +269,16 @@ fn converted_dates_are_not_matched_with_keys_in_another_spelling() {
         ("(d DATE PRIMARY KEY, v)", "d,v\n31.01.2024,1\n", "--existing skip"),
         ("(d DATETIME, v, UNIQUE (v, d))", "d,v\n2024/01/31 9:05,1\n", "--existing update"),
         ("(d DATE UNIQUE, v)", "d,v\n20240131,1\n", "--existing skip --date-format %Y%m%d"),
+        ("(d DATE UNIQUE, v)", "d,v\n240131,1\n", "--existing skip --date-format %y%m%d"),
     ] {
         create(definition);
         assert_eq!(import(text, "--date-format keep").0, 0);
         let (code, said) = import(text, flags);
-        assert!(code == 8 && said.contains("Pass --date-format keep"), "{definition}: {said}");
+        assert!(code == 8 && said.contains("First update the stored"), "{definition}: {said}");
 
         let script = format!("BEGIN;\n.import {flags} a.csv t\nCOMMIT;");
         let (code, _, said) = place.run(binaries::rqsh(), &["-c", &script]);
-        assert!(code == 8 && said.contains("Pass --date-format keep"), "{definition}: {said}");
+        assert!(code == 8 && said.contains("First update the stored"), "{definition}: {said}");
 
         assert_eq!(import(text, "--existing skip --date-format keep").0, 0);
         assert_eq!(count(), 1, "{definition}");

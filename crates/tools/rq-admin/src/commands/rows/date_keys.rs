@@ -30,13 +30,14 @@ impl DateKey {
             .collect()
     }
 
-    /// The query for stored values that are not in SQLite's spelling.
+    /// The query for stored values that are not in SQLite's spelling. SQLite would read 240131 as a Julian day.
     pub fn query(&self) -> Statement {
         let table = quote_identifier(&self.table);
         let column = quote_identifier(&self.column.name);
         Statement::new(format!(
             "SELECT DISTINCT CAST({column} AS TEXT) FROM {table} \
-             WHERE {column} IS NOT NULL AND julianday({column}) IS NULL LIMIT {SAMPLE_VALUES}"
+             WHERE typeof({column}) = 'integer' OR ({column} IS NOT NULL AND julianday({column}) IS NULL) \
+             LIMIT {SAMPLE_VALUES}"
         ))
     }
 
@@ -51,8 +52,8 @@ impl DateKey {
         };
         Err(invalid(&format!(
             "key column {} of table {} has dates such as {date:?}, so --existing would not match them with the \
-             converted dates of the file. Pass --date-format keep instead of any pattern, or first update the stored \
-             dates to YYYY-MM-DD",
+             converted dates of the file. First update the stored dates to YYYY-MM-DD. If none of them has that \
+             form yet, you can instead replace any pattern by --date-format keep",
             self.column.name, self.table
         )))
     }
