@@ -21,7 +21,8 @@ fn costly_write() -> Request {
 }
 
 fn start() -> Cluster {
-    let cluster = Cluster::builder(3).start();
+    let cluster =
+        Cluster::builder(3).flags(["-limit-lock-idle", "1m", "-limit-lock-hold", "1m"]).start();
     cluster.node(0).execute(r#"["CREATE TABLE t (a)", "CREATE TABLE cheap (a)"]"#);
     cluster
 }
@@ -148,10 +149,21 @@ fn abandoned_writes_are_dropped_and_a_strong_read_settles_their_outcome() {
     let cluster = start();
     let leader = cluster.node(cluster.wait_leader());
     let follower = cluster.node(cluster.a_follower());
-    let mut before = 0;
+
+    // The leader learns the cost of the statement.
+    leader.request(&costly_write());
+    let mut before = strong_count(leader);
+
     for node in [leader, follower] {
+        // The read settles only the writes that have arrived. While the lock is held, they can be counted.
+        let mut holder = Stream::new("");
+        holder.all(leader, &["BEGIN IMMEDIATE"]);
         let clients = send_burst(node, &costly_write());
-        wait_until("the writes wait", || waiting(leader, "write") > CLIENTS / 2);
+        wait_until("all writes have arrived", || {
+            let admitted = leader.get("/db/transactions").json()["waiting_writes"].as_u64();
+            admitted.unwrap() + waiting(leader, "write") as u64 == CLIENTS as u64
+        });
+        holder.all(leader, &["COMMIT"]);
         drop(clients);
 
         let settled = strong_count(node);
