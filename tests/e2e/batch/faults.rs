@@ -73,6 +73,46 @@ fn start_behind_proxy() -> (Node, String, Receiver<HeldWrite>) {
     (node, address, held)
 }
 
+/// Starts a node that advertises a proxy, which reports the first `count` queries after a batch as cancelled.
+fn start_behind_cancelling_proxy(count: usize) -> (Node, String) {
+    const BODY: &str = r#"{"results":[{"error":"query cancelled","code":"cancelled"}]}"#;
+
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let node = Node::builder().flags(["-http-adv-addr", &address]).start();
+    let target = node.http_addr().to_owned();
+    let counters = Arc::new([AtomicUsize::new(0), AtomicUsize::new(0)]);
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let mut server = TcpStream::connect(&target).unwrap();
+            let mut from = server.try_clone().unwrap();
+            let mut to = client.try_clone().unwrap();
+            thread::spawn(move || io::copy(&mut from, &mut to));
+
+            let counters = Arc::clone(&counters);
+            thread::spawn(move || -> io::Result<()> {
+                let [batches, queries] = &*counters;
+                let mut buffer = [0; 8192];
+                while let length @ 1.. = client.read(&mut buffer)? {
+                    let request = String::from_utf8_lossy(&buffer[..length]);
+                    batches.fetch_add(request.matches("/* rq batch").count(), Ordering::Relaxed);
+                    if request.contains(" /db/query")
+                        && batches.load(Ordering::Relaxed) > 0
+                        && queries.fetch_add(1, Ordering::Relaxed) < count
+                    {
+                        let head = "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length";
+                        write!(client, "{head}: {}\r\n\r\n{BODY}", BODY.len())?;
+                        return io::copy(&mut client, &mut io::sink()).map(drop);
+                    }
+                    server.write_all(&buffer[..length])?;
+                }
+                Ok(())
+            });
+        }
+    });
+    (node, address)
+}
+
 /// Starts a job with batches of 10 rows.
 fn start_job(host: &str, arguments: &[&str]) -> Process {
     let mut command = Command::new(binaries::rqctl());
@@ -98,6 +138,16 @@ fn finish(mut job: Process, code: i32) -> String {
 
 fn wait_for_message(job: &Process, text: &str) {
     wait_until(text, || job.stderr().concat().contains(text));
+}
+
+#[test]
+fn a_cancelled_search_is_repeated_a_few_times() {
+    for (cancelled, code, updated) in [(2, 0, 40), (usize::MAX, 3, 10)] {
+        let (node, host) = start_behind_cancelling_proxy(cancelled);
+        create_table(&node, KEYED, 40);
+        finish(start_job(&host, &[UPDATE]), code);
+        assert_eq!(updated_once(&node), updated);
+    }
 }
 
 #[test]

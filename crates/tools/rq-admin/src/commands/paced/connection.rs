@@ -17,7 +17,7 @@ use rq_terminal::{
     failure::{Exit, Failure, of_code},
     results::rows,
 };
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::cluster::{
     Cluster, ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, MemberStatus,
@@ -25,6 +25,10 @@ use crate::cluster::{
 
 /// How often the members are listed again, which finds those that have returned or joined.
 const MEMBERS_AGE_MAX: Duration = Duration::from_secs(30);
+
+/// How often a cancelled query is repeated. A node cancels reads when it needs their disk space or memory.
+const CANCELLED_READ_RETRIES: u32 = 3;
+const CANCELLED_READ_DELAY: Duration = Duration::from_millis(500);
 
 pub(crate) type Rows = Vec<Vec<Cell>>;
 
@@ -189,7 +193,18 @@ impl Connection {
             ..Params::default()
         };
         let statements = [&self.settings()[..], &queries].concat();
-        let results = self.own_results(self.client.query(&statements, &params).await?)?;
+
+        let mut retries = 0;
+        let results = loop {
+            match self.own_results(self.client.query(&statements, &params).await?) {
+                Err(error) if error.is_cancelled() && retries < CANCELLED_READ_RETRIES => {
+                    retries += 1;
+                    sleep(CANCELLED_READ_DELAY * retries).await;
+                }
+                results => break results?,
+            }
+        };
+
         let tables = results.into_iter().map(rows).collect::<Result<Vec<_>, _>>()?;
         tables.try_into().map_err(|_| unexpected_response().into())
     }
@@ -261,6 +276,10 @@ impl RequestError {
     /// Whether the request has exceeded a limit that one with fewer rows may meet.
     pub(crate) fn is_too_large(&self) -> bool {
         matches!(self.code, Some(Code::BudgetExceeded | Code::ResultTooLarge | Code::BodyTooLarge))
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.code == Some(Code::Cancelled)
     }
 
     pub(crate) fn is_query_timeout(&self) -> bool {
