@@ -45,8 +45,8 @@ fn waiting(node: &Node, kind: &str) -> usize {
 }
 
 fn strong_count(node: &Node) -> u64 {
-    let response =
-        node.post("/db/query?level=strong&timeout=5m", r#"["SELECT count(*) FROM t"]"#).json();
+    let target = "/db/query?level=strong&timeout=5m&db_timeout=5m";
+    let response = node.post(target, r#"["SELECT count(*) FROM t"]"#).json();
     response["results"][0]["values"][0][0].as_u64().unwrap_or_else(|| panic!("{response}"))
 }
 
