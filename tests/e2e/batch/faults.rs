@@ -81,6 +81,15 @@ fn start_behind_cancelling_proxy(count: usize) -> (Node, String) {
     let address = listener.local_addr().unwrap().to_string();
     let node = Node::builder().flags(["-http-adv-addr", &address]).start();
     let target = node.http_addr().to_owned();
+
+    // The client checks who has responded. The node's ID is its Raft address.
+    let response = format!(
+        "HTTP/1.1 200 OK\r\nConnection: close\r\nServer: rqd/{}\r\nX-Rqlite-Version: v10.2.7\r\n\
+         X-Rq-Node: {}\r\nContent-Length: {}\r\n\r\n{BODY}",
+        env!("CARGO_PKG_VERSION"),
+        node.raft_addr(),
+        BODY.len()
+    );
     let counters = Arc::new([AtomicUsize::new(0), AtomicUsize::new(0)]);
     thread::spawn(move || {
         for mut client in listener.incoming().flatten() {
@@ -90,18 +99,18 @@ fn start_behind_cancelling_proxy(count: usize) -> (Node, String) {
             thread::spawn(move || io::copy(&mut from, &mut to));
 
             let counters = Arc::clone(&counters);
+            let response = response.clone();
             thread::spawn(move || -> io::Result<()> {
                 let [batches, queries] = &*counters;
                 let mut buffer = [0; 8192];
                 while let length @ 1.. = client.read(&mut buffer)? {
                     let request = String::from_utf8_lossy(&buffer[..length]);
                     batches.fetch_add(request.matches("/* rq batch").count(), Ordering::Relaxed);
-                    if request.contains(" /db/query")
+                    if request.contains("/db/query")
                         && batches.load(Ordering::Relaxed) > 0
                         && queries.fetch_add(1, Ordering::Relaxed) < count
                     {
-                        let head = "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length";
-                        write!(client, "{head}: {}\r\n\r\n{BODY}", BODY.len())?;
+                        client.write_all(response.as_bytes())?;
                         return io::copy(&mut client, &mut io::sink()).map(drop);
                     }
                     server.write_all(&buffer[..length])?;
