@@ -1,6 +1,6 @@
 # Builds rq's image from source. In the root of the repository:
 #
-#   docker build -f bins/rqd/package/Dockerfile -t rq:0.12.0 .
+#   docker build -f bins/rqd/package/Dockerfile -t rq:0.13.0 .
 
 # Needs Rust, a C compiler and CA certificates.
 ARG BUILD_IMAGE=rust:1.100-bookworm

@@ -10,7 +10,7 @@ include: [compose.yaml]
 
 services:
   mount:
-    image: rq:${RQ_VERSION:-0.12.0}
+    image: rq:${RQ_VERSION:-0.13.0}
     command: ["rqctl", "mount", "/mnt/rq/db", "--host", "rq1:4001,rq2:4001,rq3:4001", "--owner", "1000", "--cache-dir", "/rqlite/file/cache"]
     user: "0"
     devices: [/dev/fuse]

@@ -5,7 +5,7 @@
 name: rq
 
 x-node: &node
-  image: rq:${RQ_VERSION:-0.12.0}
+  image: rq:${RQ_VERSION:-0.13.0}
   command: ["-bootstrap-expect", "3", "-join", "rq1:4002,rq2:4002,rq3:4002"]
   environment:
     RQ_ALLOW_ANONYMOUS: "true"

@@ -5,7 +5,7 @@
 
 image:
   repository: registry.example.com/rq # where you have pushed the image
-  tag: 0.12.0
+  tag: 0.13.0
 
 replicaCount: 3
 
