@@ -49,7 +49,7 @@ fn main() {
     fs::write(Path::new(&out).join("sqlite3.c"), arithmetic::apply(patches::apply(source)))
         .expect("a writable OUT_DIR");
     let mut build = cc::Build::new();
-    build.file("src/sqlite.c").include(out).include(folder).warnings(false).debug(false);
+    build.file("src/c/sqlite.c").include(out).include(folder).warnings(false).debug(false);
     for (name, value) in OPTIONS {
         build.define(name, *value);
     }
@@ -58,18 +58,6 @@ fn main() {
         build.opt_level(1);
     }
     build.compile("rq_sqlite3");
-    println!("cargo::rerun-if-changed=src/sqlite.c");
-    println!("cargo::rerun-if-changed=src/patches.h");
-    println!("cargo::rerun-if-changed=src/arithmetic.h");
-    println!("cargo::rerun-if-changed=src/cost.h");
-    println!("cargo::rerun-if-changed=src/cost.c");
-    println!("cargo::rerun-if-changed=src/history.c");
-    println!("cargo::rerun-if-changed=src/ids.c");
-    println!("cargo::rerun-if-changed=src/pages.c");
-    println!("cargo::rerun-if-changed=src/searches.c");
-    println!("cargo::rerun-if-changed=src/space.h");
-    println!("cargo::rerun-if-changed=src/space.c");
-    println!("cargo::rerun-if-changed=src/wal_io.h");
-    println!("cargo::rerun-if-changed=src/wal_io.c");
+    println!("cargo::rerun-if-changed=src/c");
     println!("cargo::rerun-if-changed=build.rs");
 }

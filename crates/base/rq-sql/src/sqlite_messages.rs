@@ -1,7 +1,7 @@
 //! Recognizes SQLite's errors that share a result code, and so differ only in their text, and the
 //! findings of its integrity check.
 //!
-//! An upgrade of SQLite must check these phrases. The tests in `rq-sqlite/src/message_tests.rs`
+//! An upgrade of SQLite must check these phrases. The tests in `rq-sqlite/src/error/message_tests.rs`
 //! provoke each of them in the real SQLite.
 //!
 //! A function that is marked as an *apply rule* decides the result or the effect of a log entry.

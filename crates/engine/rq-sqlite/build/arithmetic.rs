@@ -4,7 +4,7 @@
 //! once instead of twice. `-ffp-contract=off` would prevent that, but would also change the
 //! results of older rules. So each affected expression is compiled in both forms.
 
-/// SQLite's expressions, and their portable forms. `src/arithmetic.h` defines the functions.
+/// SQLite's expressions, and their portable forms. `src/c/arithmetic.h` defines the functions.
 ///
 /// `geopolyArea()` also has fused operations, but those multiply by 0.5, which is exact.
 const EXPRESSIONS: &[(&str, &str)] = &[

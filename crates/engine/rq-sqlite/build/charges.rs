@@ -1,4 +1,4 @@
-//! The places at which SQLite is charged for the work within a step. `src/cost.h` defines the macros, and
+//! The places at which SQLite is charged for the work within a step. `src/c/cost.h` defines the macros, and
 //! `src/cost.rs` says what a charge may depend on. Every number here is part of the apply rules.
 
 /// Statements that are inserted at the start of a function.

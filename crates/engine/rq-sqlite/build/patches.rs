@@ -1,4 +1,4 @@
-//! Our changes to SQLite's source. `src/patches.h` defines the macros that they use.
+//! Our changes to SQLite's source. `src/c/patches.h` defines the macros that they use.
 //!
 //! The build fails if a function or a text is not found, so no change is lost in an upgrade of SQLite.
 
@@ -39,10 +39,10 @@ const PROLOGUES: &[(&str, &str)] = &[
     // The authorizer sees every call and every scan, whatever part of the schema it comes from.
     ("sqlite3VdbeAddFunctionCall", "sqlite3AuthCheck(pParse, RQ_CALL, pFunc->zName, 0, 0);"),
     ("whereLoopAddVirtual", "if( rq_authorize_scan(pBuilder) ) return SQLITE_AUTH;"),
-    // The check of a foreign key is not a search (`src/searches.c`).
+    // The check of a foreign key is not a search (`src/c/searches.c`).
     ("fkLookupParent", "RQ_COMPILES_CONSTRAINT;"),
     ("fkScanChildren", "RQ_COMPILES_CONSTRAINT;"),
-    // The budget of disk space (`src/space.c`).
+    // The budget of disk space (`src/c/space.c`).
     ("sqlite3PagerWrite", "int rq_rc = rq_count_write(pPg); if( rq_rc ) return rq_rc;"),
     ("sqlite3PagerSavepoint", "if( op==SAVEPOINT_RELEASE ) rq_count_release(pPager, iSavepoint);"),
     ("sqlite3PagerClose", "rq_close_space(pPager);"),
@@ -97,7 +97,7 @@ const CORRECTIONS: &[(&str, &str)] = &[
     ("&& db->xPreUpdateCallback==0", ""),
     ("}else if( db->xPreUpdateCallback ){", "}else if( 0 ){"),
     ("if( db->xPreUpdateCallback ){\n    pStat1", "if( 0 ){\n    pStat1"),
-    // The hook also learns of tables that are cleared or dropped, and of virtual tables (`src/history.c`).
+    // The hook also learns of tables that are cleared or dropped, and of virtual tables (`src/c/history.c`).
     (
         "\ncase OP_Clear: {",
         "\ncase OP_Clear: { if( pOp->p3 ) rq_announce_clear(db, pOp->p2, pOp->p1);",
@@ -107,7 +107,7 @@ const CORRECTIONS: &[(&str, &str)] = &[
         "db->vtabOnConflict = pOp->p5;",
         "rq_announce_virtual_write(db, pOp->p4.pVtab); db->vtabOnConflict = pOp->p5;",
     ),
-    // Concurrent transactions reserve their generated IDs (`src/ids.c`).
+    // Concurrent transactions reserve their generated IDs (`src/c/ids.c`).
     (
         "if( pC->useRandomRowid ){\n      /* IMPL",
         "if( rq_id_hook && (rc = rq_choose_id(db, pC, pOp->p3 ? pMem : 0, &v)) ) \
@@ -140,14 +140,14 @@ const ID_ORDER: &[(&str, &str)] = &[
     ("\ncase OP_VUpdate: {", "RQ_REPORT_CHANGE;"),
 ];
 
-/// Fields that are added to structures, for the budget of disk space (`src/space.c`).
+/// Fields that are added to structures, for the budget of disk space (`src/c/space.c`).
 const SPACE_FIELDS: &[(&str, &str)] = &[
     ("\nstruct Pager {", "struct RqSpace *rq_space; long long rq_held;"),
     ("\nstruct PagerSavepoint {", "RqSavepoint rq;"),
     ("\nstruct VdbeSorter {", "long long rq_held;"),
 ];
 
-/// Texts that are replaced, so that consecutive frames of the WAL share their system calls (`src/wal_io.c`).
+/// Texts that are replaced, so that consecutive frames of the WAL share their system calls (`src/c/wal_io.c`).
 const WAL_IO: &[(&str, &str)] = &[
     (
         "rc = walWriteOneFrame(&w, p, nDbSize, iOffset);",

@@ -18,20 +18,21 @@ use std::{
 use crate::{
     apply::writer::{Writer, WriterOptions, WriterParts},
     checkpoint::{Checkpointer, WalGauge},
-    compile_options, connection,
+    connection,
     database::replace::Replacer,
-    entry_context::EntryContext,
+    entry::context::EntryContext,
     error::{LocalError, OpenError, SqliteError, io_error, local_error},
-    file::header::{Mark, change_counter},
-    file::metadata::Metadata,
-    file::pairing::{self, Pairing},
-    file::state::{self, State, StateLocation, StoredState, table},
-    file::sync_directory,
-    library::prepare_library,
+    file::{
+        header::{Mark, change_counter},
+        metadata::Metadata,
+        pairing::{self, Pairing},
+        state::{self, State, StateLocation, StoredState, table},
+        sync_directory,
+    },
+    library::{compile_options, prepare_library},
     options::Options,
     read::readers::Readers,
-    vfs::Vfs,
-    vfs::remote::PageSource,
+    vfs::{Vfs, remote::PageSource},
 };
 
 /// The state in which a database was found when it was opened.

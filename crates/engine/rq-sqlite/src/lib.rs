@@ -19,7 +19,7 @@
 //!
 //! # One entry, from call to commit
 //!
-//! 1. [`Writer::apply`] checks that the entry is the next one, and sets clock and seed (`entry_context`).
+//! 1. [`Writer::apply`] checks that the entry is the next one, and sets clock and seed (`entry::context`).
 //! 2. `Writer::apply_batch` begins the transaction and runs each request as an `Execution` (`apply/execute.rs`). Each request
 //!    finds the connection in the state of a freshly opened one (`session`).
 //! 3. `Execution::run_string` takes each statement of a string from the cache, or compiles it (`statements`); the
@@ -90,52 +90,34 @@
 //! - `file` manages the engine's metadata in and next to the database file.
 //! - `connection`, `statement`, `functions`, `library` and `vfs` set SQLite up for the writer and the readers.
 
-mod allowed;
 mod apply;
 mod checkpoint;
-mod compile_options;
 mod connection;
 mod copy;
-mod corruption;
-mod cost;
 mod database;
-mod definitions;
 mod entry;
-mod entry_context;
 mod error;
 mod extension;
-mod extension_functions;
 mod file;
 mod functions;
 mod grants;
-mod hooks;
 mod ids;
-mod large_blocks;
-mod large_writes;
 mod library;
 mod limits;
 mod local_time;
 mod memory;
-#[cfg(test)]
-mod message_tests;
-mod meter;
 mod options;
-mod page_commit;
 mod pages;
-mod placeholders;
 mod prng;
 mod read;
 mod rules;
-mod schema_memory;
+mod schema;
 mod shrink;
-mod shrink_step;
 mod statement;
-mod statistics;
 #[cfg(test)]
 mod testing;
 mod transcript;
 mod vfs;
-mod virtual_tables;
 
 pub use apply::dry_run::{DryRunError, StepResult};
 pub use apply::group::GroupVerdict;
@@ -149,7 +131,6 @@ pub use apply::rows::ResultLimits;
 pub use apply::undo::trial::UndoError;
 pub use apply::writer::{ApplyError, Writer, WriterOptions};
 pub use checkpoint::{Backfill, CheckpointOutcome, Checkpointer, WAL_FILE_KEPT, WalSize};
-pub use compile_options::sqlite_version;
 pub use copy::adopt::{
     AdoptError, adopt, check_schema_memory, mark_adopted, raise_schema_cookie, sync_adopted,
 };
@@ -171,18 +152,20 @@ pub use copy::survey::{
     TableRows, check_file, checkpoint_file, count_rows, count_rows_of, examine_file,
     list_definitions,
 };
-pub use corruption::CorruptionSigns;
 pub use database::interrupted::{FileIdMismatch, repair_interrupted_replacement};
 pub use database::replace::{Arrival, ReplaceError, ReplaceReport, Replacer};
 pub use database::{Database, OpenReport};
+pub use entry::page_commit::{PageCommit, PageRecord};
+pub use entry::shrink_step::{PathLink, ShrinkStep};
 pub use entry::{
     Applied, Budget, ChangeListener, Counters, Details, Entry, EntryId, EntryRequest,
     EntryTransaction, Maintenance, Mode, MountState, Operation, RESULTS_TOO_LARGE, RequestOutcome,
     SessionState, Settings, SpaceLimit, TimedOutcome, TransactionStep,
 };
+pub use error::corruption::CorruptionSigns;
 pub use error::{LocalError, LocalKind, OpenError};
+pub use extension::functions::ExtensionFunctions;
 pub use extension::{ExtensionError, extensions, use_extensions, versioned_extensions};
-pub use extension_functions::ExtensionFunctions;
 pub use file::checksum::checksum_of_page;
 pub use file::header::{Mark, file_id_from};
 pub use file::history::PageHistory;
@@ -195,15 +178,15 @@ pub use file::state::{MaintenanceTimes, StoredState};
 pub use file::sums::{ChangedPage, Sums, canonical, lock_page};
 pub use ids::order::OrderViolation;
 pub use ids::{IdFloor, IdRange, reservations::IdReservations};
-pub use large_blocks::ReleasingAllocator;
-pub use large_writes::{LargeWrite, available_to_reads, set_large_write_bytes};
+pub use library::compile_options::sqlite_version;
 pub use limits::LONGEST_TEXT;
 pub use local_time::{LocalTime, MalformedZone, Zone};
+pub use memory::large_blocks::ReleasingAllocator;
+pub use memory::large_writes::{LargeWrite, available_to_reads, set_large_write_bytes};
 pub use memory::{DEFAULT_MEMORY, limit_reads};
 pub use options::{
     DEFAULT_READ_TEMPORARY_BYTES, DEFAULT_READERS_MAX, DEFAULT_SNAPSHOTS_MAX, Options,
 };
-pub use page_commit::{PageCommit, PageRecord};
 #[cfg(feature = "testing")]
 pub use pages::application::ApplicationCopy;
 pub use pages::mirror::{Label, PageWriter, WalKeeper};
@@ -226,7 +209,6 @@ pub use shrink::job::{ShrinkAction, ShrinkError, ShrinkEstimate, Shrinker};
 #[cfg(feature = "testing")]
 pub use shrink::omission::ShrinkRule;
 pub use shrink::pages::ShrinkRefusal;
-pub use shrink_step::{PathLink, ShrinkStep};
 pub use statement::pragma::{LonePragma, ends_with_request, is_true};
 pub use transcript::{RecordedStep, Transcript};
 #[cfg(target_os = "linux")]

@@ -9,7 +9,7 @@
 //! | 2 | the applied index is in page 1 (`header`); SQL behaves as in SQLite |
 //! | 3 | the entry names the extensions that its statements may use; only stamped if there are any |
 //! | 4 | requests of sessions, and interactive transactions; only stamped on entries that hold them |
-//! | 5 | SQLite 3.55.0, page entries, allow-lists (`allowed.rs`) and limits of the compiler (`meter`); stamped on every entry once all members know them |
+//! | 5 | SQLite 3.55.0, page entries, allow-lists (`connection/allowed.rs`) and limits of the compiler (`meter`); stamped on every entry once all members know them |
 //! | 6 | the entry names the SQLite version under which it was proposed; the work within steps is charged (`cost`); each request flushes its full-text rows, and fails alone; a PRAGMA with a syntax error has no effect; FTS5 cursors and the connecting of virtual tables are independent of earlier requests |
 //! | 7 | the undo of writes (`apply/undo`); only stamped on its entries |
 //! | 8 | FTS5 ranks, geopoly and dates are rounded alike on all machines (`build/arithmetic.rs`); the entry's memory limit also bounds the compiler, within a running statement too, and counts the statement's own text and parameters (`statement/complexity.rs`); a lowered limit also bounds the schema, with temporary objects and direct edits (`apply/execute/schema_limit.rs`); a trigger on a shadow table cannot edit the schema; an entry can make all members forget their history; the membership can hold drains; groups of transactions (`apply/group.rs`), recorded IDs and floors (`ids`); an undo can roll the schema back (`apply/undo/steps.rs`); stamped on every entry once all members know them |

@@ -22,13 +22,11 @@ use rusqlite::{
 };
 
 use crate::{
-    allowed,
     apply::facts::{Control, Insert, Pragma, Schema, StatementFacts},
-    connection::{ATTACH_REFUSED, DETACH_REFUSED},
+    connection::{ATTACH_REFUSED, DETACH_REFUSED, allowed, hooks},
     error::SqliteError,
     file::state::TABLE as STATE_TABLE,
     functions::DENIED_FUNCTIONS,
-    hooks,
     rules::{PLAIN_SQL, RULES_5, RULES_8},
     statement::pragma::{self, DatabaseSettings, Verdict},
 };

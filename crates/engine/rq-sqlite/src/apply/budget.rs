@@ -22,7 +22,7 @@ use rq_sql::{ErrorKind, Origin, SqlError};
 use rq_sync::lock;
 use rusqlite::Connection;
 
-use crate::{cost::ALLOWANCE_COST, error::SqliteError, read::readers::CancelFlag};
+use crate::{error::SqliteError, limits::cost::ALLOWANCE_COST, read::readers::CancelFlag};
 
 /// Steps between two calls of the progress handler. A budget of steps takes effect at the first call after it is
 /// exceeded, so it is rounded up to the next multiple.

@@ -7,9 +7,14 @@ use rusqlite::ffi;
 use thiserror::Error;
 
 use crate::{
-    apply::history::catalog::{Catalog, HeaderField},
-    apply::writer::{ApplyError, Writer},
-    entry::{Applied, Entry, RequestOutcome},
+    apply::{
+        history::catalog::{Catalog, HeaderField},
+        writer::{ApplyError, Writer},
+    },
+    entry::{
+        Applied, Entry, RequestOutcome,
+        page_commit::{PageCommit, PageRecord},
+    },
     error::{LocalError, LocalKind, SqliteError},
     file::{
         checksum::big_endian,
@@ -18,8 +23,7 @@ use crate::{
         raw::{RawPages, SCHEMA_COOKIE},
         sums::{lock_page, page_sum},
     },
-    page_commit::{PageCommit, PageRecord},
-    schema_memory,
+    schema::schema_memory,
 };
 
 /// Why subscribers to row changes get a gap for a page entry.

@@ -20,21 +20,22 @@ use rusqlite::{Connection, config::DbConfig};
 pub(crate) use self::{client_statement::InsertProbe, schema::OPTIMIZE_ANALYSIS_LIMIT};
 use self::{parsed_schema::ParsedSchema, schema_size::SchemaSize, statistics::StatisticsBaseline};
 use crate::{
-    apply::authorizer::Authorizer,
-    apply::budget::{PageLimit, StepBudget},
-    apply::changes::ChangeRecorder,
-    apply::position::Position,
-    apply::space::{SpaceCounter, SpaceLimits},
-    apply::statements::ClientStatements,
-    apply::tree_versions::TreeVersions,
+    apply::{
+        authorizer::Authorizer,
+        budget::{PageLimit, StepBudget},
+        changes::ChangeRecorder,
+        position::Position,
+        space::{SpaceCounter, SpaceLimits},
+        statements::ClientStatements,
+        tree_versions::TreeVersions,
+    },
     connection::{VfsConnection, database_settings},
-    entry::{Counters, Settings},
-    entry_context::EntryContext,
+    entry::{Counters, Settings, context::EntryContext},
     error::SqliteError,
     functions::{self, ChargedPatterns},
     ids::generator::IdGenerator,
     rules::{PLAIN_SQL, RULES_5},
-    schema_memory::{self, SchemaGauge},
+    schema::schema_memory::{self, SchemaGauge},
     statement::prepared::PreparedStatement,
     vfs::disk_full,
 };

@@ -6,7 +6,7 @@ use rq_sql::{ErrorKind, Origin, Outcome, SqlError};
 
 use crate::{
     apply::writer::{ApplyError, Writer},
-    entry::{Applied, Entry, RequestOutcome, TimedOutcome},
+    entry::{Applied, Entry, RequestOutcome, TimedOutcome, shrink_step::ShrinkStep},
     error::{LocalKind, SqliteError},
     file::raw::RawPages,
     shrink::{
@@ -15,7 +15,6 @@ use crate::{
         omission::ShrinkRule,
         pages::{Pages, ShrinkRefusal},
     },
-    shrink_step::ShrinkStep,
 };
 
 impl Writer {

@@ -14,14 +14,18 @@ use rq_sql::token::tokens;
 use rusqlite::Connection;
 
 use crate::{
-    apply::authorizer::{Authorizer, Observations, Phase},
-    apply::facts::{Insert, Pragma, Schema, StatementFacts},
+    apply::{
+        authorizer::{Authorizer, Observations, Phase},
+        facts::{Insert, Pragma, Schema, StatementFacts},
+    },
     error::SqliteError,
+    limits::meter::{Meter, WORK_MAX},
     memory::{self, Account},
-    meter::{Meter, WORK_MAX},
-    statement::complexity::{CompileLimit, too_complex},
-    statement::prepared::{CompiledStatement, PreparedStatement},
-    statement::text::SqlText,
+    statement::{
+        complexity::{CompileLimit, too_complex},
+        prepared::{CompiledStatement, PreparedStatement},
+        text::SqlText,
+    },
 };
 
 /// A client's statement, compiled.

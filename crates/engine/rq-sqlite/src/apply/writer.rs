@@ -18,37 +18,38 @@ use rusqlite::ffi;
 use thiserror::Error;
 
 use crate::{
-    apply::dry_run::{DryRun, run_transaction},
-    apply::execute::Execution,
-    apply::history::{
-        HistorySink,
-        catalog::{Catalog, HeaderField},
+    apply::{
+        dry_run::{DryRun, run_transaction},
+        execute::Execution,
+        history::{
+            HistorySink,
+            catalog::{Catalog, HeaderField},
+        },
+        plan::{Plan, Stop},
+        position::Position,
+        rescue::Rescue,
+        rows::{Collector, ResultLimits},
+        session::WriterConnection,
+        undo,
     },
-    apply::plan::{Plan, Stop},
-    apply::position::Position,
-    apply::rescue::Rescue,
-    apply::rows::{Collector, ResultLimits},
-    apply::session::WriterConnection,
-    apply::undo,
     checkpoint::{self, CheckpointOutcome, WalGauge},
     connection::VfsConnection,
-    entry::MountState,
     entry::{
         Applied, ChangeListener, Entry, EntryId, EntryRequest, EntryTransaction, Maintenance,
-        Operation, RequestOutcome,
+        MountState, Operation, RequestOutcome, context::EntryContext, page_commit::PageCommit,
     },
-    entry_context::EntryContext,
     error::{LocalError, LocalKind, SqliteError, local_error},
-    file::header::{Mark, change_counter},
-    file::metadata::{Closed, Metadata},
-    file::skips::Skips,
-    file::state::{State, StoredState},
+    file::{
+        header::{Mark, change_counter},
+        metadata::{Closed, Metadata},
+        skips::Skips,
+        state::{State, StoredState},
+    },
     ids::{generator::IdGenerator, reservations::IdReservations},
+    limits::meter::Meter,
     local_time::Zone,
     memory,
-    meter::Meter,
     options::Options,
-    page_commit::PageCommit,
     read::readers::{CancelFlag, Readers},
     rules::{RULES_5, RULES_10},
     vfs::disk_full,
@@ -169,7 +170,7 @@ impl Writer {
             options.cached_statements,
             readers.schema_gauge(),
         )?;
-        session.proposed_schema_limit = crate::schema_memory::limit(options.write_memory);
+        session.proposed_schema_limit = crate::schema::schema_memory::limit(options.write_memory);
         session.tree_versions.commit(stored.applied.map_or(0, |id| id.index));
         session.set_rules(stored.rules)?;
         readers

@@ -21,21 +21,26 @@ use thiserror::Error;
 
 use crate::{
     apply::writer::Writer,
-    connection::{Access, PAGE_SIZE, VfsConnection, name_at, open_copy, open_copy_through, uri},
-    copy::dump::{self, DumpError},
-    copy::indexes::{Sums, ordinary_tables, sums_of_indexes, sums_of_rows},
-    copy::integrity::CheckReport,
-    copy::read_ahead::ReadAhead,
-    copy::script::{ScriptError, run_script},
-    corruption,
+    connection::{
+        Access, PAGE_SIZE, VfsConnection, hooks, name_at, open_copy, open_copy_through, uri,
+    },
+    copy::{
+        dump::{self, DumpError},
+        indexes::{Sums, ordinary_tables, sums_of_indexes, sums_of_rows},
+        integrity::CheckReport,
+        read_ahead::ReadAhead,
+        script::{ScriptError, run_script},
+    },
     entry::EntryId,
-    error::{LocalKind, OpenError, SqliteError},
-    file::header::{Mark, RESERVED, file_id_from},
-    file::raw::SCHEMA_COOKIE,
-    file::state::table,
-    hooks,
+    error::{LocalKind, OpenError, SqliteError, corruption},
+    file::{
+        header::{Mark, RESERVED, file_id_from},
+        raw::SCHEMA_COOKIE,
+        state::table,
+    },
     library::prepare_library,
-    memory, schema_memory,
+    memory,
+    schema::schema_memory,
     vfs::{remote::PageSource, write_back},
 };
 

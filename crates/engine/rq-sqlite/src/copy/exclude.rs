@@ -13,9 +13,9 @@ use thiserror::Error;
 use crate::{
     connection::{Access, open_copy, uri},
     copy::survey::with_dependent_views,
-    definitions::read_definitions,
     error::SqliteError,
     library::prepare_library,
+    schema::definitions::read_definitions,
 };
 
 /// Why tables or rows cannot be excluded.

@@ -19,7 +19,7 @@ use super::{
     adopt::{self, AdoptError},
     survey::list_definitions,
 };
-use crate::{error::SqliteError, placeholders::add_placeholder_collation};
+use crate::{connection::placeholders::add_placeholder_collation, error::SqliteError};
 
 /// The function by which libSQL marks a vector index. The entries of such an index are stored elsewhere.
 const VECTOR_INDEX: &str = "libsql_vector_idx";

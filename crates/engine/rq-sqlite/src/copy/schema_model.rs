@@ -9,7 +9,7 @@ use rq_sql::{
 };
 use rusqlite::{Connection, config::DbConfig};
 
-use crate::{error::SqliteError, placeholders::with_placeholders};
+use crate::{connection::placeholders::with_placeholders, error::SqliteError};
 
 /// How many objects should share a model. SQLite scans the whole schema for each object that it
 /// creates, so the time to build a model grows with the square of its size.
@@ -203,7 +203,7 @@ fn is_instead_of(trigger: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{definitions::read_definitions, testing::plain_connection};
+    use crate::{schema::definitions::read_definitions, testing::plain_connection};
 
     #[test]
     fn a_model_of_the_needed_objects_judges_like_one_of_the_whole_schema() {

@@ -24,11 +24,10 @@ use rusqlite::{
 use thiserror::Error;
 
 use crate::{
-    connection::{Access, VfsConnection, open_copy},
+    connection::{Access, VfsConnection, hooks, open_copy},
     copy::{alter_column, postponed_keys::PostponedKeys},
     error::{LocalKind, OpenError, SqliteError},
-    extension_functions::ExtensionFunctions,
-    hooks,
+    extension::functions::ExtensionFunctions,
     library::prepare_library,
     limits::{LONGEST_TEXT, LONGEST_VALUE},
     local_time::LocalTime,

@@ -10,11 +10,13 @@ use rq_sql::{
 
 use crate::{
     connection::{Access, open_copy},
-    copy::adopt::{self, AdoptError},
-    copy::integrity::CheckReport,
-    definitions::read_definitions,
+    copy::{
+        adopt::{self, AdoptError},
+        integrity::CheckReport,
+    },
     error::SqliteError,
     library::prepare_library,
+    schema::definitions::read_definitions,
 };
 
 /// A table and its number of rows; `None` if the module that stores them is missing here.

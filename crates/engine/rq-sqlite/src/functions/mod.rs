@@ -20,13 +20,15 @@ pub(crate) use maths::install as install_maths;
 pub(crate) use regexp::{ChargedPatterns, install as install_regexp};
 
 use crate::{
-    cost, entry::Counters, entry_context::EntryContext, error::SqliteError, limits::LONGEST_VALUE,
+    entry::{Counters, context::EntryContext},
+    error::SqliteError,
+    limits::{LONGEST_VALUE, cost},
 };
 
 /// Functions of SQLite that no statement on the writer may call, and why. The writer's authorizer
 /// refuses them by name (compare without regard to case).
 ///
-/// From rules 5 on, every function that `allowed.rs` does not list is refused too.
+/// From rules 5 on, every function that `connection/allowed.rs` does not list is refused too.
 pub(crate) const DENIED_FUNCTIONS: &[(&str, &str)] = &[
     ("fts3_tokenizer", "reads and writes pointers of this process"),
     ("fts5_locale", "its value begins with random bytes of this process"),

@@ -15,7 +15,9 @@ use rusqlite::hooks::{AuthAction, Authorization};
 
 use super::{Catalog, catalog::TableKind, text};
 use crate::{
-    allowed, extension_functions::ExtensionFunctions, hooks, statement::pragma::pragma_of,
+    connection::{allowed, hooks},
+    extension::functions::ExtensionFunctions,
+    statement::pragma::pragma_of,
 };
 
 /// What every user may read besides some PRAGMAs, unless a real table has the name.

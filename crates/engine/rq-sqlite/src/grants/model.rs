@@ -25,11 +25,9 @@ use super::{
     refusal, text,
 };
 use crate::{
-    connection::{self, name_at},
+    connection::{self, hooks, name_at, placeholders::with_placeholders},
     error::SqliteError,
-    hooks,
     memory::{self, LoweredLimit},
-    placeholders::with_placeholders,
     statement::{
         complexity::{compile_memory_limit, too_complex},
         prepared::{CompiledStatement, PreparedStatement},

@@ -10,8 +10,8 @@ use rusqlite::{Connection, types::Value};
 
 use super::{CatalogReader, GrantChecker};
 use crate::{
+    connection::placeholders::with_placeholders,
     memory::{Account, Charge},
-    placeholders::with_placeholders,
     prng::mix,
     read::query::Query,
     testing::{BareDatabase, collect, plain_connection},

@@ -8,8 +8,8 @@ use rusqlite::Connection;
 
 use crate::{
     connection::PAGE_SIZE,
+    entry::page_commit::{PageCommit, PageRecord},
     file::sums::page_sum,
-    page_commit::{PageCommit, PageRecord},
     read::readers::Readers,
 };
 

@@ -26,19 +26,18 @@ use thiserror::Error;
 use self::statistics::LoadedStatistics;
 use crate::{
     connection::{self, ReaderAuthorizer, VfsConnection},
-    entry_context::EntryContext,
+    entry::context::EntryContext,
     error::{LocalError, SqliteError},
-    file::metadata::Metadata,
-    file::state::MaintenanceTimes,
-    file::written::Listeners,
+    file::{metadata::Metadata, state::MaintenanceTimes, written::Listeners},
     grants::{CatalogReader, GrantChecker},
     ids::reservations::IdReservations,
     local_time::LocalTime,
     options::Options,
-    read::page_reader::PageReader,
-    read::page_reader::PageReaderRegistry,
-    read::query::QueryControl,
-    schema_memory::{self, SchemaGauge},
+    read::{
+        page_reader::{PageReader, PageReaderRegistry},
+        query::QueryControl,
+    },
+    schema::schema_memory::{self, SchemaGauge},
     statement::prepared::{PreparedStatement, StatementCache},
     vfs::{FaultDisk, Vfs},
 };
@@ -592,7 +591,7 @@ impl Drop for PooledConnection<'_> {
     fn drop(&mut self) {
         let Some(mut reader) = self.reader.take() else { return };
         let control = Arc::clone(&reader.control);
-        crate::meter::reset_views(&reader.connection);
+        crate::limits::meter::reset_views(&reader.connection);
         let is_reset = match self.snapshot {
             Some(_) => !control.is_revoked() && !reader.connection.is_autocommit(),
             None => reader.reset(),

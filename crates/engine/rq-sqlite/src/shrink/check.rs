@@ -18,6 +18,7 @@ use rusqlite::Connection;
 
 use super::{edit::Edit, pages::ShrinkRefusal};
 use crate::{
+    entry::shrink_step::ShrinkStep,
     error::SqliteError,
     file::{
         checksum::big_endian,
@@ -25,7 +26,6 @@ use crate::{
         raw::{PagePointer, RawPages, SCHEMA_COOKIE},
         sums::lock_page,
     },
-    shrink_step::ShrinkStep,
 };
 
 /// The bytes of page 1 that a step may change: the size, the free list and the schema cookie.

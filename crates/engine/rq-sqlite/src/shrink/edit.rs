@@ -9,8 +9,8 @@ use super::{
     tree::{self, Location},
 };
 use crate::{
+    entry::shrink_step::ShrinkStep,
     file::{checksum::big_endian, raw::SCHEMA_COOKIE},
-    shrink_step::ShrinkStep,
 };
 
 /// The most that a step moves.

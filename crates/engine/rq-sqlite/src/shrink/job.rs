@@ -24,12 +24,12 @@ use super::{
     walk::Walk,
 };
 use crate::{
+    entry::shrink_step::ShrinkStep,
     file::{page_set::PageSet, written::WrittenPages},
     read::{
         page_reader::{PageReadError, PageSnapshot},
         readers::Readers,
     },
-    shrink_step::ShrinkStep,
 };
 
 /// A transaction reads at most this many pages for each page that its step may move.

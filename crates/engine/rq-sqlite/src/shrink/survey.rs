@@ -11,7 +11,7 @@ use super::{
     tree,
     walk::Walk,
 };
-use crate::{file::page_set::PageSet, shrink_step::ShrinkStep};
+use crate::{entry::shrink_step::ShrinkStep, file::page_set::PageSet};
 
 /// The most page numbers that the paths of suspects may hold together.
 const PATH_PAGES_MAX: usize = 1 << 20;

@@ -7,8 +7,8 @@ use super::{
     pages::{Pages, ShrinkRefusal, damaged},
 };
 use crate::{
+    entry::shrink_step::ShrinkStep,
     file::{checksum::big_endian, layout::HEADER_BYTES, page_set::PageSet},
-    shrink_step::ShrinkStep,
 };
 
 // The first byte of a b-tree page.

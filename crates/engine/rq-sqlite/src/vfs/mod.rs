@@ -38,7 +38,7 @@ use std::{
 
 use rusqlite::ffi;
 
-use crate::{entry_context::EntryContext, vfs::disk_full::TEMPORARY_PREFIX};
+use crate::{entry::context::EntryContext, vfs::disk_full::TEMPORARY_PREFIX};
 #[cfg(feature = "testing")]
 pub use faults::FaultDisk;
 

@@ -5,14 +5,17 @@ use rusqlite::ffi;
 
 use super::{Execution, StatementResult};
 use crate::{
-    apply::budget,
-    apply::plan::{AbortingStatement, Stop},
-    apply::statements::CompileError,
-    apply::{space, transaction},
+    apply::{
+        budget,
+        plan::{AbortingStatement, Stop},
+        space,
+        statements::CompileError,
+        transaction,
+    },
     error::SqliteError,
     memory,
     rules::{RULES_5, RULES_6},
-    virtual_tables,
+    schema::virtual_tables,
 };
 
 /// The meaning of `SQLITE_FULL` from a full-text index while the disk has space.

@@ -6,7 +6,7 @@ use super::{Execution, StatementResult};
 use crate::{
     apply::{facts::StatementFacts, plan::Stop, statements::ClientStatement},
     rules::RULES_8,
-    schema_memory,
+    schema::schema_memory,
 };
 
 /// A direct edit is followed by a scan of the schema, in which this many bytes count as one step.

@@ -7,23 +7,23 @@ use std::sync::{
 
 use super::WriterConnection;
 use crate::{
-    apply::authorizer::{Observations, Phase},
-    apply::budget::STEP_QUANTUM,
-    apply::column_names,
-    apply::facts::{Pragma, Schema, StatementFacts},
-    apply::statements::{ClientStatement, CompileError},
-    cost,
+    apply::{
+        authorizer::{Observations, Phase},
+        budget::STEP_QUANTUM,
+        column_names,
+        facts::{Pragma, Schema, StatementFacts},
+        statements::{ClientStatement, CompileError},
+    },
+    connection::hooks,
     error::SqliteError,
     functions::ChargedPatterns,
-    hooks, ids,
+    ids,
+    limits::{cost, meter},
     memory::{self, Account, Charge},
-    meter,
     prng::DeterministicRandom,
     rules::{RULES_6, RULES_8, RULES_11},
-    statement::complexity::CompileLimit,
-    statement::prepared::PreparedStatement,
-    statement::text::SqlText,
-    virtual_tables,
+    schema::virtual_tables,
+    statement::{complexity::CompileLimit, prepared::PreparedStatement, text::SqlText},
 };
 
 /// What was recorded while a client's statement ran.

@@ -23,9 +23,9 @@ use rusqlite::{Connection, ffi};
 use crate::{
     connection::name_at,
     error::{LocalKind, SqliteError},
-    meter,
+    limits::meter,
+    schema::virtual_tables,
     statement::prepared::PreparedStatement,
-    virtual_tables,
 };
 
 unsafe extern "C" {

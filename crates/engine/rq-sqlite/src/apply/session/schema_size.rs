@@ -9,7 +9,7 @@ use crate::{
     apply::facts::{Schema, StatementFacts},
     error::SqliteError,
     memory,
-    schema_memory::{self, estimate_from, last_row},
+    schema::schema_memory::{self, estimate_from, last_row},
 };
 
 /// Above this row ID, SQLite may soon choose the IDs of new rows at random.

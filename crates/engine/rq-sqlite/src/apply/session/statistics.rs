@@ -8,7 +8,7 @@ use crate::{
     apply::history::catalog::{Catalog, HeaderField},
     error::SqliteError,
     rules::RULES_10,
-    statistics::{digest, raise_schema_version},
+    schema::statistics::{digest, raise_schema_version},
 };
 
 /// The state with which the end of the open transaction is compared.

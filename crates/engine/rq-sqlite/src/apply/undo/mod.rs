@@ -18,16 +18,18 @@ use rusqlite::{config::DbConfig, ffi};
 
 use self::rows::RowWriter;
 use crate::{
-    apply::facts::StatementFacts,
-    apply::history::schema_watch::SchemaWatch,
-    apply::plan::{Plan, Stop},
-    apply::session::WriterConnection,
-    apply::space::SpaceCounter,
+    apply::{
+        facts::StatementFacts,
+        history::schema_watch::SchemaWatch,
+        plan::{Plan, Stop},
+        session::WriterConnection,
+        space::SpaceCounter,
+    },
     connection::set_early_spill,
     entry::{Budget, RequestOutcome, Settings},
     error::SqliteError,
     rules::RULES_11,
-    schema_memory,
+    schema::schema_memory,
     statement::{prepared::PreparedStatement, text::SqlText},
 };
 

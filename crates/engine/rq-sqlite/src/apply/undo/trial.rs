@@ -15,13 +15,15 @@ use super::{
     steps,
 };
 use crate::{
-    apply::history::catalog::{Catalog, TableKind},
-    apply::session::WriterConnection,
-    apply::writer::Writer,
+    apply::{
+        history::catalog::{Catalog, TableKind},
+        session::WriterConnection,
+        writer::Writer,
+    },
     connection::{name_at, set_early_spill},
-    definitions::read_definitions,
     error::{LocalError, SqliteError},
-    meter::Meter,
+    limits::meter::Meter,
+    schema::definitions::read_definitions,
     statement::prepared::PreparedStatement,
 };
 

@@ -5,7 +5,7 @@ use crate::{
     entry::{Entry, Operation},
     error::{SqliteError, local_error},
     file::header::file_id_from,
-    meter::Meter,
+    limits::meter::Meter,
     rules::{NEWEST_RULES, PLAIN_SQL},
 };
 

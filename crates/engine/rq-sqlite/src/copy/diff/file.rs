@@ -11,8 +11,8 @@ use rusqlite::{Connection, Params, functions::FunctionFlags};
 use super::DiffError;
 use crate::{
     connection::{Access, VfsConnection, name_at, open_copy},
-    definitions::read_definitions,
     library::prepare_library,
+    schema::definitions::read_definitions,
 };
 
 /// The modules whose tables can store their own rows, under stable row IDs.

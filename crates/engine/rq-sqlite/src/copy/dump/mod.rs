@@ -59,12 +59,11 @@ pub use self::{
     restore::TableRestore,
 };
 use crate::{
-    connection::{Access, VfsConnection, open_copy, open_copy_through},
-    definitions::read_definitions,
+    connection::{Access, VfsConnection, hooks, open_copy, open_copy_through},
     error::{LocalError, OpenError, SqliteError},
-    hooks,
     library::prepare_library,
     memory::{Account, Charge},
+    schema::definitions::read_definitions,
     statement::prepared::PreparedStatement,
     vfs::remote::PageSource,
 };

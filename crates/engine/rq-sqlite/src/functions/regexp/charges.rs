@@ -8,7 +8,7 @@ use std::{cell::RefCell, collections::BTreeSet};
 use regex_syntax::hir::{Class, Hir, HirKind, Look};
 use twox_hash::XxHash3_128;
 
-use crate::cost;
+use crate::limits::cost;
 
 /// The capacity of a request's imaginary cache: any eight patterns, as a connection of 0.3.0 had. The real cache is
 /// larger, so uncharged compilations are rare.

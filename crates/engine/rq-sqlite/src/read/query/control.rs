@@ -14,7 +14,7 @@ use rusqlite::ffi;
 
 use super::Query;
 use crate::{
-    cost, error::SqliteError, memory, read::readers::CancelFlag,
+    error::SqliteError, limits::cost, memory, read::readers::CancelFlag,
     statement::prepared::PreparedStatement, vfs::disk_full,
 };
 

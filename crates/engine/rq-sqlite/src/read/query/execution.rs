@@ -10,15 +10,17 @@ use rusqlite::{config::DbConfig, ffi};
 
 use super::{Query, ReadOrWrite, control::StopReason, rows::run_statement};
 use crate::{
-    cost,
     error::SqliteError,
     grants::GrantChecker,
+    limits::cost,
     memory::{self, LoweredLimit},
     read::readers::{QueryError, Reader},
-    statement::bind::Arguments,
-    statement::complexity::{compile_memory_limit, too_complex},
-    statement::prepared::{CompiledStatement, PreparedStatement},
-    statement::text::SqlText,
+    statement::{
+        bind::Arguments,
+        complexity::{compile_memory_limit, too_complex},
+        prepared::{CompiledStatement, PreparedStatement},
+        text::SqlText,
+    },
 };
 
 impl Reader {

@@ -9,7 +9,7 @@ use super::{
     INTEGRITY_CHECKS,
     control::{QueryControl, StopReason},
 };
-use crate::{corruption, statement::prepared::PreparedStatement};
+use crate::{error::corruption, statement::prepared::PreparedStatement};
 
 /// Runs a compiled statement of `text` to its end and pushes its rows, if they are wanted.
 pub(super) fn run_statement(

@@ -19,15 +19,14 @@ use super::{
     CancelFlag, IDLE, Pool, PooledConnection, QueryError, Reader, Readers, WaitLimit, cannot_open,
 };
 use crate::{
-    entry::{SessionState, TransactionStep},
-    entry_context::EntryContext,
+    entry::{SessionState, TransactionStep, context::EntryContext},
     error::SqliteError,
     file::{header::Mark, state},
     functions,
     read::query::{Query, QueryControl, QueryEnd},
+    schema::virtual_tables,
     transcript::{Digester, RecordedStep, Transcript},
     vfs::Vfs,
-    virtual_tables,
 };
 
 /// One state of the database, for the reads of a transaction.

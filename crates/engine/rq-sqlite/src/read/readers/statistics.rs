@@ -7,7 +7,7 @@
 use std::sync::atomic::Ordering;
 
 use super::{CACHED_STATEMENTS, Pool, Reader, Readers};
-use crate::{error::SqliteError, statement::prepared::StatementCache, statistics};
+use crate::{error::SqliteError, schema::statistics, statement::prepared::StatementCache};
 
 /// What a connection knows about the statistics that it has loaded.
 pub(super) struct LoadedStatistics {

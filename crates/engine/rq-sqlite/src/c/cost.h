@@ -1,4 +1,4 @@
-/* What the charges that build/charges.rs inserts into SQLite need. cost.rs describes the unit and the rules. */
+/* What the charges that build/charges.rs inserts into SQLite need. limits/cost.rs describes the unit and the rules. */
 
 typedef struct {
   unsigned long long spent;

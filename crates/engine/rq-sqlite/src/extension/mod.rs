@@ -7,6 +7,8 @@
 
 #![expect(unsafe_code, reason = "calls functions of SQLite for which rusqlite needs another build")]
 
+pub(crate) mod functions;
+
 use std::{
     collections::HashMap,
     ffi::{CStr, CString, c_char, c_int, c_void},
@@ -20,9 +22,7 @@ use std::{
 use rusqlite::{Connection, ffi};
 use twox_hash::XxHash3_128;
 
-use crate::{
-    error::SqliteError, extension_functions, file::sync_directory, library::prepare_library,
-};
+use crate::{error::SqliteError, file::sync_directory, library::prepare_library};
 
 static INSTALLED: OnceLock<InstalledExtensions> = OnceLock::new();
 
@@ -80,7 +80,7 @@ pub fn use_extensions(
     let probe = Connection::open_in_memory().map_err(|error| failed(&error))?;
     // An extension that writes while it is loaded, as sqlean's `define` does, would fail on every reader.
     probe.pragma_update(None, "query_only", true).map_err(|error| failed(&error))?;
-    let functions = || extension_functions::definitions(&probe).map_err(|error| failed(&error));
+    let functions = || functions::definitions(&probe).map_err(|error| failed(&error));
     let own_functions = functions()?;
 
     let installed = INSTALLED.get_or_init(|| installed);
@@ -93,7 +93,7 @@ pub fn use_extensions(
         };
         failed(&format_args!("{}{cause}", error.message))
     })?;
-    extension_functions::record(functions()?.difference(&own_functions), deterministic_functions);
+    functions::record(functions()?.difference(&own_functions), deterministic_functions);
     Ok(&installed.names)
 }
 

@@ -4,6 +4,10 @@
 //! setting may depend on this node. No connection checkpoints the WAL when it closes (`NO_CKPT_ON_CLOSE`): only the
 //! checkpointer does that.
 
+pub(crate) mod allowed;
+pub(crate) mod hooks;
+pub(crate) mod placeholders;
+
 use std::{
     ffi::{OsStr, OsString},
     ops::{Deref, DerefMut},
@@ -24,9 +28,9 @@ use rusqlite::{
 };
 
 use crate::{
-    entry_context::EntryContext,
+    entry::context::EntryContext,
     error::SqliteError,
-    extension, functions, hooks,
+    extension, functions,
     limits::{BUSY_TIMEOUT, LONGEST_PATTERN, LONGEST_VALUE},
     rules::{NEWEST_RULES, PLAIN_SQL},
     statement::pragma::{self, DatabaseSettings, Setting, Verdict},

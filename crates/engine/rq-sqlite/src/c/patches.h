@@ -1,13 +1,13 @@
-/* What the statements that build/patches.rs inserts into SQLite need. meter.rs describes the meter. */
+/* What the statements that build/patches.rs inserts into SQLite need. limits/meter.rs describes the meter. */
 
-/* Additional actions of the authorizer, as in hooks.rs. */
+/* Additional actions of the authorizer, as in connection/hooks.rs. */
 #define RQ_CALL 1000
 #define RQ_SCAN 1001
 
 /* The deepest recursion. It fits into the 2 MiB of stack that a thread has by default. */
 #define RQ_DEPTH_MAX 4200
 
-/* The most work in one call into SQLite, as in meter.rs. */
+/* The most work in one call into SQLite, as in limits/meter.rs. */
 #define RQ_WORK_MAX 200000000
 
 /* The part of the meter that is restored when a function returns. */

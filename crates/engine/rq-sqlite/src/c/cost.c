@@ -1,4 +1,4 @@
-/* The charges that need SQLite's private structures, and the interface of cost.rs. */
+/* The charges that need SQLite's private structures, and the interface of limits/cost.rs. */
 
 /* The step itself pays for this many bytes of a value. */
 #define RQ_SHORT 32

@@ -1,7 +1,7 @@
 //! The functions and virtual tables of SQLite that the writer may use, from rules 5 on.
 //!
 //! Their results depend only on the entry and the database. Whatever a new version of SQLite adds is refused until it
-//! is listed here. What an extension adds is allowed; `extension_functions` checks a write before it is proposed.
+//! is listed here. What an extension adds is allowed; `extension::functions` checks a write before it is proposed.
 
 use std::collections::HashSet;
 

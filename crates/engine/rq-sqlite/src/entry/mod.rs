@@ -5,6 +5,10 @@
 //! nothing specific to the wire format or to this node: two engines that apply the same entries have the same pages
 //! afterwards.
 
+pub(crate) mod context;
+pub(crate) mod page_commit;
+pub(crate) mod shrink_step;
+
 use std::{fmt, time::Duration};
 
 use rq_sql::{ErrorKind, Origin, Outcome, RowChange, SqlError, Statement, messages::SpaceExceeded};
@@ -12,10 +16,9 @@ use rq_undo::plan::UndoEntry;
 use rusqlite::ffi;
 
 use crate::{
+    entry::{page_commit::PageCommit, shrink_step::ShrinkStep},
     ids::{IdFloor, IdRange},
     local_time::Zone,
-    page_commit::PageCommit,
-    shrink_step::ShrinkStep,
 };
 
 /// The [`Details::code`] of a statement whose request was undone because of the size of its results.

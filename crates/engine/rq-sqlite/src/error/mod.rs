@@ -10,6 +10,10 @@
 //! result. Files never ask for such sizes, so `SQLITE_IOERR_NOMEM` has no exception. On a reader both codes end the
 //! read transaction, and the statements that follow report that.
 
+pub(crate) mod corruption;
+#[cfg(test)]
+mod message_tests;
+
 use std::{
     ffi::c_int,
     fmt, io,
@@ -20,7 +24,7 @@ use rq_sql::{ErrorKind, Origin, SqlError, sqlite_messages::is_not_authorized};
 use rusqlite::ffi;
 use thiserror::Error;
 
-use crate::{corruption, meter};
+use crate::limits::meter;
 
 /// Why a database could not be opened. Nothing was changed.
 #[derive(Debug, Error)]

@@ -1,5 +1,7 @@
 //! Sets up SQLite once for the process: allocator, random numbers, system calls.
 
+pub(crate) mod compile_options;
+
 use crate::{error::OpenError, memory, prng, vfs::disk_full};
 
 /// Sets up what all connections of the process share, once. Must be called before SQLite is used.

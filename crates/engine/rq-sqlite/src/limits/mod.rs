@@ -1,5 +1,8 @@
 //! Limits of every connection.
 
+pub(crate) mod cost;
+pub(crate) mod meter;
+
 use std::time::Duration;
 
 /// The longest text, blob, row or SQL text on any connection, in bytes (128 MiB). For longer ones SQLite reports

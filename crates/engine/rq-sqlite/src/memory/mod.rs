@@ -21,6 +21,9 @@
 
 #![expect(unsafe_code, reason = "replaces SQLite's allocator by one that counts")]
 
+pub(crate) mod large_blocks;
+pub(crate) mod large_writes;
+
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeSet,
@@ -36,9 +39,11 @@ use rusqlite::ffi;
 
 use crate::{
     error::SqliteError,
-    large_blocks::release_if_large,
-    large_writes::{self, LargeWrite, available_to_reads},
-    meter,
+    limits::meter,
+    memory::{
+        large_blocks::release_if_large,
+        large_writes::{LargeWrite, available_to_reads},
+    },
 };
 
 /// An upper bound on the page cache's overhead for each page, in bytes.
