@@ -43,7 +43,7 @@ use crate::{
 const USES_RULES_1: &str = "SELECT count(*) FROM sqlite_schema WHERE name = 'sqlite_rq_state'";
 
 /// The apply rules of this version.
-const NEWEST_RULES: u64 = 11;
+const NEWEST_RULES: u64 = 12;
 
 /// The suites that run some tests on the data of one release.
 macro_rules! suites_of {

@@ -203,7 +203,7 @@ pub use read::readers::snapshot::{ReadLimits, Snapshot};
 pub use read::readers::{CancelFlag, QueryError, Readers, ReadersStatus};
 pub use rules::{
     EXTENSIONS, NEWEST_RULES, OLDEST_RULES, RULES_5, RULES_6, RULES_8, RULES_9, RULES_10, RULES_11,
-    SESSIONS, UNDO,
+    RULES_12, SESSIONS, UNDO,
 };
 pub use shrink::job::{ShrinkAction, ShrinkError, ShrinkEstimate, Shrinker};
 #[cfg(feature = "testing")]
