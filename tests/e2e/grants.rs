@@ -332,24 +332,6 @@ fn revoking_a_grant_removes_the_narrower_ones_that_it_includes() {
 }
 
 #[test]
-fn grants_are_denied_until_the_upgrade_is_complete() {
-    let (mut node, desk) = single(&["-stay-compatible=0.11", "-node-id=shop"]);
-    let read = |node: &Node| post(node, TILL, "/db/query", "SELECT price FROM products");
-    let refusal = read(&node);
-    assert_eq!(refusal.status, 401);
-    assert!(refusal.header("X-Rq-Detail").unwrap().contains("node shop runs 0.11 or has"));
-    let (code, output) = desk.run("rqctl status");
-    assert!(code != 0 && output.contains("these nodes delay it: shop"), "{output}");
-
-    node.stop();
-    node.reconfigure(None, &[write_users(&desk, TILL_GRANTS), "-node-id=shop".to_owned()]);
-    node.launch_again();
-    wait("the grants have no effect", || {
-        node.try_connect().is_ok() && read(&node).text().contains("[[10]]")
-    });
-}
-
-#[test]
 fn the_log_names_failed_logins_and_the_users_who_change_the_cluster() {
     let (nodes, mut desk) = cluster(&[]);
     for _ in 0..30 {

@@ -1,19 +1,19 @@
-//! Reports users files that differ, were rejected, or wait for the end of an upgrade.
+//! Reports users files that differ or were rejected.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
 use crate::{Check, Cluster, Problem, Severity};
 
 pub(crate) fn problems(cluster: &Cluster) -> impl Iterator<Item = Problem> {
-    let problems = without_effect(cluster).chain(differences(cluster));
+    let problems = rejections(cluster).chain(differences(cluster));
     problems.map(|problem| problem.rated(Check::Auth, Severity::Warning))
 }
 
-/// The reasons why the users file does not have the effect that its author expects.
-pub fn without_effect(cluster: &Cluster) -> impl Iterator<Item = Problem> {
-    let rejections = reports(cluster).filter_map(|(id, users)| {
+/// The nodes that have rejected their users file, which therefore has no effect.
+pub fn rejections(cluster: &Cluster) -> impl Iterator<Item = Problem> {
+    reports(cluster).filter_map(|(id, users)| {
         let reason = users["rejected"].as_str()?;
         Some(Problem::new(
             format!(
@@ -21,8 +21,7 @@ pub fn without_effect(cluster: &Cluster) -> impl Iterator<Item = Problem> {
             ),
             "correct the file; the node reloads it automatically",
         ))
-    });
-    rejections.chain(awaited_upgrade(cluster))
+    })
 }
 
 /// The node ID of each member, and what it reports about its users.
@@ -30,25 +29,6 @@ fn reports(cluster: &Cluster) -> impl Iterator<Item = (&str, &Value)> {
     cluster.members.iter().filter_map(|member| {
         Some((member.node.id.as_str(), &member.state.as_ref().ok()?.document["http"]["users"]))
     })
-}
-
-fn awaited_upgrade(cluster: &Cluster) -> Option<Problem> {
-    let lists = reports(cluster)
-        .filter_map(|(_, users)| users["restrictions"]["awaited_members"].as_array());
-    let members: BTreeSet<_> = lists.flatten().filter_map(Value::as_str).collect();
-    if members.is_empty() {
-        return None;
-    }
-
-    let what = format!(
-        "the users file has grants or mount-read-only, which are denied until the upgrade is \
-         complete; these nodes delay it: {}",
-        Vec::from_iter(members).join(", ")
-    );
-    let advice = "run this release on them without -stay-compatible (rqctl node roll then needs \
-                  --accept auth), or remove those entries from the file. 0.11 rejects such a file, \
-                  and keeps its previous users with all their rights";
-    Some(Problem::new(what, advice))
 }
 
 /// Nodes without `-auth` report no digest.

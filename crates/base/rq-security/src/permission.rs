@@ -188,16 +188,6 @@ impl Grants {
         }
     }
 
-    /// Whether the access rests on `mount-read-only`, which the previous release does not know.
-    pub(crate) fn relies_on_read_only_mount(&self, access: &Access) -> bool {
-        *access == Permission::MountReadOnly.into() && !self.permissions.allow(Permission::Mount)
-    }
-
-    /// Whether anything here is unknown to the previous release.
-    pub(crate) fn needs_upgrade(&self) -> bool {
-        !self.tables.is_empty() || self.permissions.holds(Permission::MountReadOnly)
-    }
-
     /// The first permission of a user, or of everybody, that bypasses the user's own grants.
     pub(crate) fn bypassing_permission(&self, everybody: &Self) -> Option<Permission> {
         let combined = self.with(everybody).permissions;

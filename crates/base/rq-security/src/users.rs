@@ -62,18 +62,12 @@ pub struct GrantReport {
     pub grants: BTreeMap<String, String>,
     /// The users with a permission that bypasses their grants, and that permission.
     pub bypassed: BTreeMap<String, &'static str>,
-    /// The members whose upgrade the file waits for.
-    pub awaited_members: Vec<String>,
 }
-
-/// Lists the members that run the previous release, or stay compatible with it.
-type LaggingMembers = Box<dyn Fn() -> Vec<String> + Send + Sync>;
 
 /// Authenticates callers and checks their permissions.
 ///
 /// - Without a credentials file, everything is allowed.
-/// - A decision never depends on time or on earlier failures, only on the file, the caller, and
-///   whether the cluster is upgraded.
+/// - A decision never depends on time or on earlier failures, only on the file and the caller.
 /// - All methods may be called from many threads at once.
 pub struct Users {
     source: Option<UsersFile>,
@@ -84,7 +78,6 @@ struct UsersFile {
     watch: Watch,
     verifier: Verifier,
     table: RwLock<Arc<UserTable>>,
-    lagging_members: RwLock<LaggingMembers>,
 }
 
 #[derive(Default)]
@@ -100,8 +93,6 @@ struct UserTable {
     digest: String,
     /// Whether any password is stored as plain text.
     has_plain_passwords: bool,
-    /// Whether the previous release would reject the file.
-    needs_upgrade: bool,
     report: GrantReport,
 }
 
@@ -138,27 +129,13 @@ impl Users {
             Verifier::new().map_err(|reason| Error::BadUsers { path: path.clone(), reason })?;
         let watch = Watch::new(vec![path.clone()], interval);
         let table = RwLock::new(Arc::new(load(&path, &verifier)?));
-        let lagging_members = RwLock::<LaggingMembers>::new(Box::new(Vec::new));
-        Ok(Self { source: Some(UsersFile { path, watch, verifier, table, lagging_members }) })
+        Ok(Self { source: Some(UsersFile { path, watch, verifier, table }) })
     }
 
-    /// Denies whatever needs a grant or `mount-read-only` while `lagging_members` names a member.
-    /// Such a member may reject the file, and then gives its previous users their previous rights.
-    pub fn await_upgrade(&self, lagging_members: impl Fn() -> Vec<String> + Send + Sync + 'static) {
-        if let Some(source) = &self.source {
-            *source.lagging_members.write().unwrap_or_else(PoisonError::into_inner) =
-                Box::new(lagging_members);
-        }
-    }
-
-    /// Describes the grants; `None` if the file has nothing that depends on the upgrade.
+    /// Describes the grants; `None` if the file has none.
     pub fn grant_report(&self) -> Option<GrantReport> {
-        let source = self.source.as_ref()?;
-        let table = source.current();
-        table.needs_upgrade.then(|| GrantReport {
-            awaited_members: source.lagging_members(),
-            ..table.report.clone()
-        })
+        let table = self.source.as_ref()?.current();
+        (!table.report.grants.is_empty()).then(|| table.report.clone())
     }
 
     /// Why the file was rejected when it last changed, if it was.
@@ -251,7 +228,7 @@ impl Users {
         let Some(source) = &self.source else { return Some(AccessDecision::Allow) };
         let table = source.current();
         // Permissions granted to `*` apply even with wrong credentials.
-        let as_everybody = access.and_then(|access| source.judge(&table.everybody, access));
+        let as_everybody = access.and_then(|access| judge(&table.everybody, access));
         if as_everybody == Some(AccessDecision::Allow) {
             return as_everybody;
         }
@@ -271,8 +248,7 @@ impl Users {
 
         match (verdict, user, access) {
             (Verdict::Match, Some(_), None) => Some(AccessDecision::Allow),
-            (Verdict::Match, Some(user), Some(access)) => source
-                .judge(&user.combined, access)
+            (Verdict::Match, Some(user), Some(access)) => judge(&user.combined, access)
                 .or_else(|| Some(AccessDecision::Forbid(format!("the user needs {access}")))),
             (Verdict::Match | Verdict::Mismatch, ..) => as_everybody,
             (Verdict::Busy, ..) => Some(AccessDecision::Busy),
@@ -281,34 +257,18 @@ impl Users {
     }
 }
 
+/// Decides for the holder of `grants`; `None` if they do not cover the access at all.
+fn judge(grants: &Grants, access: &Access) -> Option<AccessDecision> {
+    if grants.allow(access) {
+        Some(AccessDecision::Allow)
+    } else if grants.allow_restricted(access) {
+        Some(AccessDecision::Restrict(Arc::clone(&grants.tables)))
+    } else {
+        None
+    }
+}
+
 impl UsersFile {
-    /// Decides for the holder of `grants`; `None` if they do not cover the access at all.
-    fn judge(&self, grants: &Grants, access: &Access) -> Option<AccessDecision> {
-        let decision = if grants.allow(access) {
-            if !grants.relies_on_read_only_mount(access) {
-                return Some(AccessDecision::Allow);
-            }
-            AccessDecision::Allow
-        } else if grants.allow_restricted(access) {
-            AccessDecision::Restrict(Arc::clone(&grants.tables))
-        } else {
-            return None;
-        };
-
-        Some(match self.lagging_members().first() {
-            None => decision,
-            Some(member) => AccessDecision::Forbid(format!(
-                "grants and mount-read-only take effect only once the upgrade is complete, and node \
-                 {} runs 0.11 or has -stay-compatible",
-                member.escape_default()
-            )),
-        })
-    }
-
-    fn lagging_members(&self) -> Vec<String> {
-        self.lagging_members.read().unwrap_or_else(PoisonError::into_inner)()
-    }
-
     /// Returns the current users, reloading the file if it has changed.
     fn current(&self) -> Arc<UserTable> {
         let refresh = self.watch.refresh(|| {
@@ -341,7 +301,6 @@ impl UserTable {
     fn combine_grants(&mut self) {
         for (name, user) in self.users.iter_mut().collect::<BTreeMap<_, _>>() {
             user.combined = user.permissions.with(&self.everybody);
-            self.needs_upgrade |= user.permissions.needs_upgrade();
 
             for grant in user.permissions.tables.iter() {
                 self.report.grants.entry(grant.to_string()).or_insert_with(|| name.clone());

@@ -393,10 +393,6 @@ fn only_sql_that_the_permissions_do_not_cover_is_restricted() {
     assert!(grants("analyst", "p", Access::WRITE).contains("a grant such as insert:TABLE"));
     assert_eq!(grants("clerk", "p", Access::READ), "Allow");
     assert_eq!(grants("clerk", "p", Access::READ_WRITE), "insert:orders select:products");
-
-    fixture.users.await_upgrade(|| vec!["b".to_owned()]);
-    assert!(grants("analyst", "p", Access::READ).contains("node b runs 0.11"));
-    assert_eq!(grants("clerk", "p", Access::READ), "Allow");
 }
 
 #[test]

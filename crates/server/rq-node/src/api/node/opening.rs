@@ -84,13 +84,6 @@ impl Node {
         let raft_handler = consensus.handler(Arc::clone(&layers.base.identity), log.clone());
         let receiver = receiver.clone();
         let inner = layers.wire(repair);
-        let replication = Arc::downgrade(&inner.replication);
-        inner.base.options.users.await_upgrade(move || {
-            replication
-                .upgrade()
-                .map(|it| it.consensus.members_before(rq_sqlite::RULES_11))
-                .unwrap_or_default()
-        });
         // Measure free space now, so that the first write is already checked against it.
         inner.state.space.gauge.measure();
         *lock(&inner.maintenance_threads) = periodic::start(&inner.control.maintainer)

@@ -475,13 +475,6 @@ impl Consensus {
         membership::rules(self.metrics.borrow_watched().membership_config.membership())
     }
 
-    /// The node IDs of the members that do not announce these apply rules.
-    pub(crate) fn members_before(&self, rules: u32) -> Vec<String> {
-        let metrics = self.metrics.borrow_watched();
-        let peers = metrics.membership_config.membership().nodes().map(|(_, peer)| peer);
-        peers.filter(|peer| peer.rules < rules).map(|peer| peer.name.clone()).collect()
-    }
-
     /// Whether this node has no other members to forward a request to.
     pub(crate) fn is_alone(&self) -> bool {
         let metrics = self.metrics.borrow_watched();

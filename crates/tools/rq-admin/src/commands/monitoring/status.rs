@@ -126,7 +126,7 @@ fn require_enforced_secret(cluster: &Cluster) -> Result<(), Failure> {
 /// Fails while statements compute local times that `sqlite3` on some voter would not, or while
 /// a users file is not in effect.
 fn require_effective_settings(cluster: &Cluster) -> Result<(), Failure> {
-    let users = || rq_health::users::without_effect(cluster).next();
+    let users = || rq_health::users::rejections(cluster).next();
     match rq_health::local_time::problem(cluster).or_else(users) {
         Some(problem) => {
             Err(Failure::new(Exit::Invalid, format!("{}; {}", problem.what, problem.advice)))
