@@ -263,12 +263,7 @@ impl Config {
             limits: Limits::check(&cli.own, memory::available())?,
             strict_infinity: cli.own.compat_strict_infinity.0,
             log: log(cli)?,
-            warnings: [
-                cluster::warnings(cli),
-                profiles::warnings(cli),
-                compatibility_warnings(cli),
-            ]
-            .concat(),
+            warnings: [cluster::warnings(cli), profiles::warnings(cli)].concat(),
             refusals: Vec::new(),
             // Last, as rqlited notices these only when it opens its store.
             raft: raft(cli)?,
@@ -280,12 +275,6 @@ impl Config {
         let scheme = if self.http.tls.is_some() { "https" } else { "http" };
         format!("{scheme}://{}", self.http.advertised)
     }
-}
-
-/// Says so if `-stay-compatible` names another release than the one that it means.
-fn compatibility_warnings(cli: &Cli) -> Vec<String> {
-    let release = cli.own.stay_compatible.parse().ok();
-    Vec::from_iter(release.and_then(CompatibleRelease::notice))
 }
 
 fn history_keep(text: &str) -> Result<Duration, ConfigError> {

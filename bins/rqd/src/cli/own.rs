@@ -64,7 +64,7 @@ pub struct OwnFlags {
     /// `RQ_DETERMINISTIC_FUNCTIONS` lists further ones
     #[arg(long, value_name = "string", default_value = "")]
     pub deterministic_functions: String,
-    /// Keeps a downgrade to the previous release possible; the value is 0.11. The cluster
+    /// Keeps a downgrade to the previous release possible; the value is 0.12. The cluster
     /// then uses no feature or format that this release cannot read. Set it on all nodes from their
     /// first start with the new version
     #[arg(long, value_name = "string", default_value = "")]

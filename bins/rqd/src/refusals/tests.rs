@@ -44,10 +44,10 @@ fn a_flag_that_protects_must_not_be_empty() {
 #[test]
 fn only_the_previous_release_can_stay_compatible() {
     assert_refusals(&[
-        ("-stay-compatible=0.8", "only with 0.11"),
-        ("-stay-compatible=true", "only with 0.11"),
-        ("-stay-compatible=0.10", ""),
-        ("-stay-compatible=0.11", ""),
+        ("-stay-compatible=0.8", "only with 0.12"),
+        ("-stay-compatible=true", "only with 0.12"),
+        ("-stay-compatible=0.11", "first remove the flag under 0.12"),
+        ("-stay-compatible=0.12", ""),
     ]);
 }
 

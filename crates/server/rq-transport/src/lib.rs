@@ -84,19 +84,13 @@ pub trait Handler: Send + Sync + 'static {
         None
     }
 
-    /// How to check a peer that has an older version of the protocol, before any call is sent to it.
-    /// With `None`, every peer that passes the handshake is called.
-    fn release_probe(&self) -> Option<ReleaseProbe> {
-        None
+    /// Decides whether a peer that has the previous version of the protocol may be called.
+    ///
+    /// # Errors
+    /// It may not, and the calls to that peer fail with this error.
+    fn check_previous_release(&self) -> Result<(), PeerFailure> {
+        Ok(())
     }
-}
-
-/// A call on [`Lane::Control`] that shows whether the release of its recipient is supported, and has no effect.
-pub struct ReleaseProbe {
-    /// The encoded request.
-    pub request: Bytes,
-    /// Judges the response. The calls to the peer fail with the error.
-    pub check: Box<dyn FnOnce(Bytes) -> Result<(), PeerFailure> + Send>,
 }
 
 /// A call on [`Lane::Control`] that identifies its recipient, and has no effect.

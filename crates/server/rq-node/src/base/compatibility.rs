@@ -2,7 +2,7 @@
 //!
 //! A node applies the entries of all apply rules, because any release may have written its log. It
 //! proposes entries only under [`PREVIOUS_RULES`] or newer ones. So it must not lead an older
-//! program, and it calls no peer that fails [`check_previous_release`].
+//! program, and it calls the previous release only if no member is recorded with older rules.
 //!
 //! With `-stay-compatible`, a node announces only the apply rules of the previous release, so the
 //! cluster does not switch to newer ones. Anything else that the release would misread must check
@@ -14,60 +14,28 @@ use std::{fmt, str::FromStr};
 use rq_text::peer::{PeerErrorKind, PeerFailure};
 
 /// The name of the previous release.
-const PREVIOUS_RELEASE: &str = "0.11";
+const PREVIOUS_RELEASE: &str = "0.12";
 
 /// The newest apply rules of the previous release.
-pub(crate) const PREVIOUS_RULES: u32 = rq_sqlite::RULES_10;
+pub(crate) const PREVIOUS_RULES: u32 = rq_sqlite::RULES_11;
 
-/// The values of `-stay-compatible` that mean the previous release, because they name its apply rules.
-const ACCEPTED_RELEASES: [&str; 3] = ["0.9", "0.10", PREVIOUS_RELEASE];
-
-/// Checks that a peer with the previous version of the internode protocol may take part in a
-/// rolling upgrade.
-///
-/// All earlier releases have that version, but only the previous one responds to a probe.
-/// `lagging_member` is a member that is recorded with rules older than [`PREVIOUS_RULES`].
-///
-/// # Errors
-/// The peer must not be called; the message says what to do.
-pub(crate) fn check_previous_release(
-    responds_to_probes: bool,
-    lagging_member: Option<&str>,
-) -> Result<(), PeerFailure> {
-    let cause = match (responds_to_probes, lagging_member) {
-        (true, None) => return Ok(()),
-        (false, _) => format!("the peer runs a release older than {PREVIOUS_RELEASE}"),
-        (true, Some(name)) => format!(
-            "the peer runs {PREVIOUS_RELEASE}, but node {name} has not completed its upgrade to that release"
-        ),
-    };
+/// The refusal to call a peer of the previous release, while `lagging_member` is recorded with rules
+/// older than [`PREVIOUS_RULES`]. That peer may keep the older rules, which this release cannot write.
+pub(crate) fn incomplete_upgrade(lagging_member: &str) -> PeerFailure {
     let message = format!(
-        "{cause}, so a rolling upgrade to this release is not possible. Either run \
+        "the peer runs {PREVIOUS_RELEASE}, but node {lagging_member} has not completed its upgrade to \
+         that release, so a rolling upgrade to this release is not possible. Either run \
          {PREVIOUS_RELEASE} without -stay-compatible on all members first, or take a backup, stop \
          all nodes and upgrade them together: rqctl runbook upgrade"
     );
-    Err(PeerFailure::new(message, &[PeerErrorKind::Version]))
+    PeerFailure::new(message, &[PeerErrorKind::Version])
 }
 
 /// The previous release, as the value of `-stay-compatible`. It can open everything that this node stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CompatibleRelease {
-    /// The release that the operator has named.
-    named: &'static str,
-}
+pub struct CompatibleRelease;
 
 impl CompatibleRelease {
-    /// A notice for the operator, if the flag names another release than the one that it means.
-    pub fn notice(self) -> Option<String> {
-        (self.named != PREVIOUS_RELEASE).then(|| {
-            format!(
-                "-stay-compatible {} is read as {self}, the only release to which this one can be \
-                 downgraded; change the value to {self}",
-                self.named
-            )
-        })
-    }
-
     /// Checks that a cluster with these apply rules can still be downgraded to the release.
     ///
     /// # Errors
@@ -88,15 +56,14 @@ impl FromStr for CompatibleRelease {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let name = text.strip_suffix(".0").unwrap_or(text);
-        match ACCEPTED_RELEASES.into_iter().find(|release| *release == name) {
-            Some(named) => Ok(Self { named }),
-            None => Err(format!(
-                "this release can stay compatible only with {PREVIOUS_RELEASE}. If the cluster runs \
-                 with an older value, first remove the flag under {PREVIOUS_RELEASE}, and restart the \
-                 nodes one at a time: rqctl runbook upgrade"
-            )),
+        if text.strip_suffix(".0").unwrap_or(text) == PREVIOUS_RELEASE {
+            return Ok(Self);
         }
+        Err(format!(
+            "this release can stay compatible only with {PREVIOUS_RELEASE}. If the cluster runs with \
+             an older value, first remove the flag under {PREVIOUS_RELEASE}, and restart the nodes one \
+             at a time: rqctl runbook upgrade"
+        ))
     }
 }
 
@@ -111,31 +78,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_releases_with_the_previous_rules_are_accepted() {
-        for (text, has_notice) in
-            [("0.9.0", true), ("0.10", true), ("0.11", false), ("0.11.0", false)]
-        {
-            let release: CompatibleRelease = text.parse().unwrap();
-            assert_eq!(release.to_string(), "0.11");
-            assert_eq!(release.notice().is_some(), has_notice, "{text}");
+    fn only_the_previous_release_is_accepted() {
+        assert_eq!(rq_api::status::Release::PREVIOUS.to_string(), PREVIOUS_RELEASE);
+        for text in ["0.12", "0.12.0"] {
+            assert_eq!(text.parse::<CompatibleRelease>().unwrap().to_string(), "0.12");
         }
-        for text in ["0.8", "0.7.0", "0.1", "0.12", "0.110", "11", "true", "0.11.", ".0"] {
+        for text in ["0.11", "0.11.0", "0.9", "0.1", "0.13", "0.120", "12", "true", "0.12.", ".0"] {
             let error = text.parse::<CompatibleRelease>().unwrap_err();
-            assert!(error.contains("only with 0.11"), "{error}");
-        }
-    }
-
-    #[test]
-    fn only_a_completely_upgraded_cluster_of_the_previous_release_is_called() {
-        assert_eq!(check_previous_release(true, None), Ok(()));
-        for (responds, lagging, cause) in [
-            (false, None, "older than 0.11"),
-            (false, Some("b"), "older than 0.11"),
-            (true, Some("b"), "node b has not completed"),
-        ] {
-            let failure = check_previous_release(responds, lagging).unwrap_err();
-            assert!(failure.is(PeerErrorKind::Version));
-            assert!(failure.text.contains(cause) && failure.text.contains("stop all nodes"));
+            assert!(error.contains("only with 0.12"), "{error}");
         }
     }
 }

@@ -259,26 +259,13 @@ async fn connect(
     addresses: Vec<SocketAddr>,
     lane: Lane,
 ) -> Result<Dialled, DialError> {
-    let ((stream, address), version) = open(shared, host, addresses, lane).await?;
+    let (dialled, version) = open(shared, host, addresses, lane).await?;
     if version < handshake::VERSION {
-        Box::pin(check_release(shared, host, address)).await?;
+        let starting = || DialError::Release("this node is still starting".into());
+        let handler = shared.handler().ok_or_else(starting)?;
+        handler.check_previous_release().map_err(DialError::Release)?;
     }
-    Ok((stream, address))
-}
-
-/// Lets the handler judge a peer with an older protocol version. As in [`identify`], the probe takes
-/// a connection of its own.
-async fn check_release(shared: &Shared, host: &str, address: SocketAddr) -> Result<(), DialError> {
-    let starting = || DialError::Release("this node is still starting".into());
-    let Some(probe) = shared.handler().ok_or_else(starting)?.release_probe() else {
-        return Ok(());
-    };
-
-    let ((stream, _), _) = open(shared, host, vec![address], Lane::Control).await?;
-    let limit = time_limit(shared, Lane::Control);
-    let response = timeout(limit, call_once(shared, Lane::Control, stream, probe.request)).await;
-    let response = response.map_err(|_| DialError::SlowHandshake(limit))?;
-    response.and_then(probe.check).map_err(DialError::Release)
+    Ok(dialled)
 }
 
 /// Connects and runs the handshakes. Also returns the peer's protocol version.

@@ -31,10 +31,12 @@ use crate::Lane;
 /// The first bytes of every connection. Neither TLS nor a text protocol starts with the byte 0xf1.
 pub(crate) const MAGIC: [u8; 8] = *b"\xf1rq-node";
 /// The current protocol version. Each release raises it, so that the handshake tells releases apart.
-pub(crate) const VERSION: u16 = 2;
-/// The version of the previous release. All releases before 0.12.0 have version 1, so a peer with
-/// that version must also pass a [`ReleaseProbe`](crate::ReleaseProbe).
-const VERSION_MIN: u16 = 1;
+pub(crate) const VERSION: u16 = 3;
+/// The version of the previous release.
+const VERSION_MIN: u16 = 2;
+/// What to do about a peer whose version is not supported.
+const VERSION_ADVICE: &str = "only adjacent releases can share a cluster, so upgrade one release at a time, or take a \
+                              backup, stop all nodes and upgrade them together: rqctl runbook upgrade";
 const HELLO_BYTES: usize = 48;
 const PROOFS_BYTES: usize = 8 + 2 * PROOF_BYTES;
 const VERDICT_BYTES: usize = 8 + PROOF_BYTES;
@@ -205,7 +207,7 @@ impl Verdict {
 fn refusal(verdict: Verdict) -> String {
     match verdict {
         Verdict::Welcome => "no reason given".to_owned(),
-        Verdict::Version => PeerError::ProtocolVersion.to_string(),
+        Verdict::Version => format!("{}; {VERSION_ADVICE}", PeerError::ProtocolVersion),
         Verdict::Lane => "unknown connection type".to_owned(),
         Verdict::Busy => PeerError::TooManyConnections.to_string(),
         Verdict::TlsRequired => "it requires TLS (-node-cert)".to_owned(),

@@ -20,12 +20,13 @@ use futures_util::future::BoxFuture;
 use rq_history::Origin;
 use rq_security::{Access, Credentials, Permission};
 use rq_sql::Rights;
-use rq_transport::{Handler, IdentityProbe, Lane, ReleaseProbe};
+use rq_text::peer::PeerFailure;
+use rq_transport::{Handler, IdentityProbe, Lane};
 
 use crate::{
     ClientScope, Error, Node, RequestKind,
     api::node::Inner,
-    base::compatibility::{PREVIOUS_RULES, check_previous_release},
+    base::compatibility::{PREVIOUS_RULES, incomplete_upgrade},
     base::{
         call_kind::{PROBE, RAFT, SERVICE},
         command::{
@@ -85,15 +86,13 @@ impl Handler for Service {
         identity_probe(members.map(|member| member.raft_id).collect())
     }
 
-    fn release_probe(&self) -> Option<ReleaseProbe> {
-        let members = self.inner.upgrade()?.replication.consensus.members();
-        let lagging = members.into_iter().find(|member| member.peer.rules < PREVIOUS_RULES);
-        let check = move |response: Bytes| {
-            let lagging = lagging.as_ref().map(|member| member.peer.name.as_str());
-            // A node sends an empty response to a kind of call that it does not know.
-            check_previous_release(!response.is_empty(), lagging)
-        };
-        Some(ReleaseProbe { request: Bytes::from_static(&[PROBE]), check: Box::new(check) })
+    fn check_previous_release(&self) -> Result<(), PeerFailure> {
+        let Some(inner) = self.inner.upgrade() else { return Ok(()) };
+        let members = inner.replication.consensus.members();
+        match members.iter().find(|member| member.peer.rules < PREVIOUS_RULES) {
+            Some(lagging) => Err(incomplete_upgrade(&lagging.peer.name)),
+            None => Ok(()),
+        }
     }
 
     fn handle(&self, lane: Lane, mut request: Bytes) -> BoxFuture<'static, Bytes> {

@@ -127,7 +127,7 @@ impl Membership {
             return Ok(());
         }
 
-        // Several releases have these rules. A call shows whether this node could replicate to it.
+        // The newcomer may run the previous release. A call shows whether this node could replicate to it.
         match self.replication.client.metadata(&newcomer.raft_addr, CONTACT_TIMEOUT).await {
             Err(Error::Unreachable(failure)) if failure.is(PeerErrorKind::Version) => Err(failure),
             _ => Ok(()),

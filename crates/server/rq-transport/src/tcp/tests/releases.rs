@@ -1,4 +1,4 @@
-//! Peers that have the previous version of the protocol.
+//! Peers that have an earlier version of the protocol.
 
 use std::net::SocketAddr;
 
@@ -9,7 +9,7 @@ use tokio::{
 };
 
 use super::*;
-use crate::{ReleaseProbe, tcp::handshake::MAGIC};
+use crate::tcp::handshake::MAGIC;
 
 /// A handler that accepts or refuses every peer that it is asked about.
 struct Judge {
@@ -21,22 +21,17 @@ impl Handler for Judge {
         Box::pin(std::future::ready(request))
     }
 
-    fn release_probe(&self) -> Option<ReleaseProbe> {
-        let accepts = self.accepts;
-        let check = move |response: Bytes| {
-            assert_eq!(response, "probe");
-            if accepts {
-                Ok(())
-            } else {
-                Err(PeerFailure::new("too old", &[PeerErrorKind::Version]))
-            }
-        };
-        Some(ReleaseProbe { request: "probe".into(), check: Box::new(check) })
+    fn check_previous_release(&self) -> Result<(), PeerFailure> {
+        if self.accepts {
+            Ok(())
+        } else {
+            Err(PeerFailure::new("too old", &[PeerErrorKind::Version]))
+        }
     }
 }
 
-/// Starts a relay through which a server seems to have protocol version 1.
-async fn with_version_1(server: SocketAddr) -> SocketAddr {
+/// Starts a relay through which a server seems to have this protocol version.
+async fn with_version(version: u8, server: SocketAddr) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -48,7 +43,7 @@ async fn with_version_1(server: SocketAddr) -> SocketAddr {
                 server.write_all(&hello).await.unwrap();
 
                 server.read_exact(&mut hello).await.unwrap();
-                hello[MAGIC.len()] = 1;
+                hello[MAGIC.len()] = version;
                 client.write_all(&hello).await.unwrap();
                 drop(copy_bidirectional(&mut client, &mut server).await);
             });
@@ -58,12 +53,12 @@ async fn with_version_1(server: SocketAddr) -> SocketAddr {
 }
 
 #[tokio::test]
-async fn a_peer_with_the_previous_version_is_called_only_if_it_passes_the_probe() {
+async fn a_peer_with_the_previous_version_is_called_only_if_the_handler_agrees() {
     for (lane, accepts) in Lane::ALL.into_iter().flat_map(|lane| [(lane, true), (lane, false)]) {
         let (server, recorder) = node(TcpOptions::default()).await;
         let client = network(TcpOptions::default()).await;
         client.listen(Some(Arc::new(Judge { accepts })));
-        let older = with_version_1(server.local_addr()).await;
+        let older = with_version(2, server.local_addr()).await;
 
         match client.call(call(older, lane, "x", LONG)).await {
             Ok(response) => assert!(accepts && response == "x"),
@@ -78,10 +73,23 @@ async fn a_peer_with_the_previous_version_is_called_only_if_it_passes_the_probe(
 }
 
 #[tokio::test]
-async fn a_peer_with_the_current_version_is_not_probed() {
+async fn a_peer_with_the_current_version_is_always_called() {
     let (server, recorder) = node(TcpOptions::default()).await;
     let client = network(TcpOptions::default()).await;
     client.listen(Some(Arc::new(Judge { accepts: false })));
     client.call(call(server.local_addr(), Lane::Append, "x", LONG)).await.unwrap();
     assert_eq!(recorder.seen(), 1);
+}
+
+#[tokio::test]
+async fn a_peer_with_an_older_version_is_refused_with_the_step_to_take() {
+    let (server, recorder) = node(TcpOptions::default()).await;
+    let client = network(TcpOptions::default()).await;
+    client.listen(Some(Arc::new(Judge { accepts: true })));
+    let older = with_version(1, server.local_addr()).await;
+
+    let result = client.call(call(older, Lane::Append, "x", LONG)).await;
+    let Err(CallError::NotSent(failure)) = result else { panic!("{result:?}") };
+    assert!(failure.is(PeerErrorKind::Version) && failure.text.contains("stop all nodes"));
+    assert_eq!(recorder.seen(), 0);
 }
