@@ -24,8 +24,8 @@ use self::{
     },
     rolling::{
         a_downgraded_member_delays_the_new_rules, an_incomplete_upgrade_is_finished_first,
-        errors_cross_between_the_releases, local_time_does_not_stop_the_upgrade,
-        mixed_versions_interoperate, one_command_upgrades_the_cluster, rolling_upgrade_under_load,
+        errors_cross_between_the_releases, mixed_versions_interoperate,
+        one_command_upgrades_the_cluster, rolling_upgrade_under_load,
         the_previous_release_refuses_the_new_rules,
     },
 };
@@ -99,8 +99,7 @@ pub(super) fn suites() -> Vec<Suite> {
             rolling_upgrade_under_load, mixed_versions_interoperate,
             errors_cross_between_the_releases, one_command_upgrades_the_cluster,
             a_downgraded_member_delays_the_new_rules, the_previous_release_refuses_the_new_rules,
-            a_compatible_node_is_downgraded, a_compatible_cluster_is_downgraded,
-            local_time_does_not_stop_the_upgrade),
+            a_compatible_node_is_downgraded, a_compatible_cluster_is_downgraded),
         suites_of!("previous", FORMAT_9, need_previous_rqd: an_incomplete_upgrade_is_finished_first),
     ]
     .concat()

@@ -4,9 +4,9 @@ use std::{fs, path::Path, process::Command, thread, time::Duration};
 
 use rq_tests::{
     Node, Process, Request, binaries,
-    cluster::{Cluster, Forming, NaiveLoad},
+    cluster::{Cluster, NaiveLoad},
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{NEWEST_RULES, assert_archive_continues, assert_rows, start, start_with_flags};
 use crate::releases::{Release, previous_rqd};
@@ -153,49 +153,6 @@ pub(super) fn one_command_upgrades_the_cluster(release: &Release) {
     }
     assert!(roll.wait(Duration::from_secs(120)).success(), "{:?}", roll.stderr());
     wait_for_the_switch(&cluster);
-}
-
-/// The first upgraded node reports that the cluster lacks its zone, which is no new problem.
-pub(super) fn local_time_does_not_stop_the_upgrade(_: &Release) {
-    const HOUR: &str = "strftime('%H', '2026-07-01 12:00', 'localtime')";
-    let mut cluster = Cluster::builder(3)
-        .forming(Forming::Expect)
-        .variables(vec![vec![("TZ".to_owned(), "JST-9".to_owned())]; 3])
-        .program(previous_rqd().unwrap())
-        .start();
-    cluster.node(0).execute(&json!([format!("CREATE TABLE t (a DEFAULT ({HOUR}))")]).to_string());
-    let addresses = [0, 1, 2].map(|position| cluster.http_addr(position).to_owned());
-    let rqctl = |hosts: &str, line: &str| {
-        let mut command = Command::new(binaries::rqctl());
-        command.args(["--host", hosts, "--yes"]).args(line.split(' '));
-        command
-    };
-
-    let line = "node roll --settle 0 -- echo {id}";
-    let mut roll = Process::start_command(rqctl(&addresses.join(","), line));
-    for turn in 0..3 {
-        let member = cluster.wait("the next command", || {
-            let member_of = |id: &String| (0..3).find(|member| Cluster::id(*member) == *id);
-            roll.stderr().iter().filter_map(member_of).nth(turn)
-        });
-
-        // The node that is next still runs the previous release, which knows no zone.
-        if turn == 1 {
-            cluster.wait("status does not explain the zone", || {
-                let status = rqctl(&addresses[member], "status").output().unwrap();
-                let text = String::from_utf8_lossy(&status.stdout);
-                (!status.status.success() && text.contains("Complete the upgrade")).then_some(())
-            });
-        }
-        relaunch(&mut cluster, member, binaries::rqd(), &[]);
-    }
-    assert!(roll.wait(Duration::from_secs(120)).success(), "{:?}", roll.stderr());
-
-    let query = json!([format!("SELECT {HOUR}")]).to_string();
-    cluster.wait("the cluster has not adopted the zone", || {
-        let response = cluster.node(0).post("/db/query", query.clone()).json();
-        (response["results"][0]["values"][0][0] == "21").then_some(())
-    });
 }
 
 /// Every member has announced the new rules once, but one runs the previous release again.

@@ -262,7 +262,7 @@ impl Cluster {
     }
 
     /// The leader's last contact with a member whose own status is unavailable. `None` if there was
-    /// none since the election, or if the leader is rqlite or 0.11.0.
+    /// none since the election, or if the leader is rqlite.
     pub fn last_contact(&self, member: &Member) -> Option<LastContact> {
         if member.state.is_ok() {
             return None;

@@ -23,24 +23,7 @@ pub fn problem(cluster: &Cluster) -> Option<Problem> {
     }
 
     let what = format!("{SUBJECT}: {}", ids.join(", "));
-    let stays_compatible = |member: &Member| {
-        let state = member.state.as_ref();
-        state.is_ok_and(|state| state.document["setup"]["stay-compatible"].is_string())
-    };
-    let advice = if has_member_without_zone(cluster) || cluster.members.iter().any(stays_compatible)
-    {
-        "the zone is UTC until all members are upgraded, and run without -stay-compatible. Complete \
-         the upgrade with the same TZ on all voters, or start them with TZ=UTC to keep the present \
-         results: rqctl manual sql"
-    } else {
-        "start all voters with the same TZ, as with rqctl node roll --accept settings. The cluster \
-         adopts that zone once they are all reachable: rqctl manual sql"
-    };
+    let advice = "start all voters with the same TZ, as with rqctl node roll --accept settings. The cluster \
+                  adopts that zone once they are all reachable: rqctl manual sql";
     Some(Problem::new(what, advice).rated(Check::Settings, Severity::Warning))
-}
-
-/// Whether a member runs the previous release, which always uses UTC and never reports the problem.
-pub fn has_member_without_zone(cluster: &Cluster) -> bool {
-    let mut states = cluster.members.iter().flat_map(|member| &member.state);
-    states.any(|state| state.document["local_time"].is_null())
 }

@@ -13,7 +13,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use rq_sqlite::{OLDEST_RULES, RULES_11, Readers};
+use rq_sqlite::{OLDEST_RULES, Readers};
 
 use crate::{
     Environment,
@@ -98,9 +98,6 @@ async fn check(node: &Maintainer) -> bool {
     // The log may have a zone that this node has not applied yet.
     if node.state.progress.applied().term != consensus.term() {
         return false;
-    }
-    if consensus.rules() < RULES_11 {
-        return true;
     }
 
     let reports = poll_voters(node).await;

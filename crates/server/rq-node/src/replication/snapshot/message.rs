@@ -364,7 +364,7 @@ impl Finish {
                 optimize_ms: self.optimize_ms,
             },
             mounts: MountState { version: self.mounts_version, bytes: self.mounts.clone() },
-            // The previous release sends no zone. A malformed one fails the checksum.
+            // A malformed zone fails the checksum.
             zone: self.zone.parse().unwrap_or_default(),
         }
     }

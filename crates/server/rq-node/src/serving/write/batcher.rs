@@ -258,7 +258,7 @@ impl Batcher {
         self.enqueue(item, 0, Instant::now(), None).await.map(drop)
     }
 
-    /// Proposes a new time zone. All members must know rules 11.
+    /// Proposes a new time zone.
     ///
     /// # Errors
     /// See [`Error`].

@@ -25,9 +25,7 @@ pub(super) struct Baseline(BTreeSet<String>);
 impl Baseline {
     /// The baseline of a roll that begins now.
     pub(super) async fn collect(client: &Client, cluster: &Cluster) -> Self {
-        let mut findings = roll_findings::collect(client, cluster).await;
-        findings.extend(roll_findings::unreported(cluster));
-        Self::of(&findings)
+        Self::of(&roll_findings::collect(client, cluster).await)
     }
 
     pub(super) fn of(findings: &[Finding]) -> Self {

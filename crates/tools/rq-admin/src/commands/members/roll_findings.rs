@@ -70,15 +70,6 @@ pub(super) async fn collect(client: &Client, cluster: &Cluster) -> Vec<Finding> 
     addresses.chain(from_status(cluster, certificates)).collect()
 }
 
-/// The findings that may already hold, although no member can report them before its upgrade.
-pub(super) fn unreported(cluster: &Cluster) -> Option<Finding> {
-    local_time::has_member_without_zone(cluster).then(|| other_zone(String::new()))
-}
-
-fn other_zone(message: String) -> Finding {
-    Finding::of_cluster(Check::Settings.name(), "time zone", message)
-}
-
 async fn advertised_address(client: &Client, member: &Member) -> Option<Finding> {
     let (id, url) = (&member.node.id, member.api_url());
     Some(match probe(client, url.parse().ok()?).await {
@@ -147,8 +138,9 @@ pub(super) fn from_status(cluster: &Cluster, more: Vec<Problem>) -> Vec<Finding>
         if matches!(check, Check::Versions | Check::Schema) {
             continue;
         }
+        // The voters that this problem names change while a roll gives them a new zone.
         if what.starts_with(local_time::SUBJECT) {
-            findings.push(other_zone(what));
+            findings.push(Finding::of_cluster(check.name(), "time zone", what));
             continue;
         }
         // A second problem with the same words is a new one.

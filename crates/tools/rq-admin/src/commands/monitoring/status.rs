@@ -74,11 +74,6 @@ async fn request_verdict(client: &Client, cluster: &Cluster) -> Option<Verdict> 
     if cluster.unsupported_members().next().is_some() {
         return None;
     }
-    // A server of the previous release overlooks the problems that only upgraded members report.
-    let mut states = cluster.members.iter().flat_map(|member| &member.state);
-    if states.any(|state| state.release == Some(rq_api::status::Release::PREVIOUS)) {
-        return None;
-    }
     // Over broken links, the server gets the status of fewer members than this client does.
     if !rq_health::links::Links::of(cluster).are_all_good() {
         return None;
