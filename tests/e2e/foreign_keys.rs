@@ -254,25 +254,8 @@ fn a_rebuild_may_rename_the_old_table_first() {
 }
 
 #[test]
-fn under_older_rules_only_the_drop_of_a_parent_is_refused() {
-    let (node, desk) = start(&["-stay-compatible", "0.11"]);
-    for command in KNOWN {
-        prepare(&node, &desk, &rebuild("1"));
-        desk.expect(command, 11, "apply rules 11");
-        assert_eq!(state(&node), UNCHANGED, "{command}");
-        node.execute(r#"["DROP TABLE IF EXISTS new"]"#);
-    }
-    prepare(&node, &desk, &rebuild("1"));
-    desk.ok("rqctl load s.sql --fk=false");
-    desk.expect("echo 'INSERT INTO docs VALUES (7)' | rqctl load -", 3, "--fk=false");
-    desk.expect("echo 'DELETE FROM users' | rqctl load -", 11, "--fk=false");
-    desk.ok("echo 'DROP TABLE bans; DELETE FROM users WHERE id = 2' | rqctl load - --fk");
-    assert_eq!(state(&node), "1 / 1,99");
-}
-
-#[test]
 fn a_typed_transaction_is_enforced_and_its_drop_does_not_cascade() {
-    let (node, desk) = start(&["-stay-compatible", "0.11"]);
+    let (node, desk) = start(&[]);
     prepare(&node, &desk, "");
     let typed = [
         ("> ", "BEGIN;"),

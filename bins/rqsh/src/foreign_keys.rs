@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use rq_admin::foreign_keys::{begin_review, drop_refusal, refusal, schema_version};
+use rq_admin::foreign_keys::{begin_review, refusal, schema_version};
 use rq_client::Statement;
 use rq_sql::{
     classify::{Kind, begins_with, kind, pragma_assignment},
-    foreign_keys::{ENFORCE, ENFORCE_EXCEPT_DROP, Review},
+    foreign_keys::{ENFORCE_EXCEPT_DROP, Review},
     literal::quote_text,
 };
 use rq_terminal::failure::Failure;
@@ -135,7 +135,7 @@ impl Shell {
     pub(crate) fn review_live(&mut self, statements: &[Statement]) -> Result<(), Failure> {
         let session_pragma = self.session.foreign_keys.session_pragma;
         self.session.foreign_keys.pragma = session_pragma;
-        if !matches!(session_pragma, Some(ENFORCE | ENFORCE_EXCEPT_DROP)) {
+        if session_pragma != Some(ENFORCE_EXCEPT_DROP) {
             return Ok(());
         }
         let texts = texts_of(statements);
@@ -147,10 +147,7 @@ impl Shell {
         let earlier = self.session.transaction.iter().flat_map(|open| &open.statements).take(count);
         let earlier = earlier.map(|it| it.sql.as_str()).filter(|text| Review::affects_later(text));
         earlier.chain(texts).for_each(|text| review.add(text));
-        match review.pragma().map_err(|undecided| refusal(&undecided))? {
-            Some(ENFORCE_EXCEPT_DROP) if session_pragma == Some(ENFORCE) => Err(drop_refusal()),
-            _ => Ok(()),
-        }
+        review.pragma().map(drop).map_err(|undecided| refusal(&undecided))
     }
 
     /// Whether the running script is a dump that has created this table, and has no PRAGMA of its own.

@@ -16,9 +16,6 @@ use crate::{
     summary::Execution,
 };
 
-/// The first release that reports which statement of a string has failed.
-const REPORTS_OFFSETS: Release = Release::new(0, 12);
-
 /// The inserts that a script has read, and not run yet.
 #[derive(Default)]
 pub(crate) struct PendingInserts {
@@ -123,7 +120,7 @@ impl Shell {
 
     fn server_reports_offsets(&mut self) -> bool {
         self.connection.identify_server();
-        self.connection.release.is_some_and(|release| release >= REPORTS_OFFSETS)
+        self.connection.release.is_some_and(Release::is_supported)
     }
 }
 
@@ -153,7 +150,6 @@ fn stop_of(mut done: Execution) -> Result<Option<Stop>, Failure> {
         (Some(offset), Some(code)) if code.outcome() == Outcome::NotDone => {
             Ok(Some(Stop { offset, violation: None }))
         }
-        // During an upgrade, the request may have reached an older node.
         _ => Err(Failure::new(
             Exit::OutcomeUnknown,
             format!(

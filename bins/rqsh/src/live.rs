@@ -12,10 +12,6 @@ use rq_client::{
     Executed, Statement, Transaction as ServerTransaction, TransactionError, TransactionMode,
     TransactionOptions, Value,
 };
-use rq_sql::{
-    foreign_keys::{ENFORCE, ENFORCE_EXCEPT_DROP},
-    sqlite_messages::is_drop_exception_unknown,
-};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -77,24 +73,16 @@ impl Shell {
         releases_lock: bool,
     ) -> Result<Result<ServerTransaction, TransactionError>, Failure> {
         let mut options = TransactionOptions::default();
-        (options.mode, options.releases_lock) = (mode, releases_lock);
-        let mut pragma = self.session_pragma()?;
-        loop {
-            self.session.foreign_keys.session_pragma = pragma;
-            let own = self.session.pragmas.values().cloned();
-            options.settings = pragma.map(Statement::new).into_iter().chain(own).collect();
-            let beginning = self.connection.client().transaction_with(options.clone());
-            match self.connection.wait(async { Ok::<_, Failure>(beginning.await) })? {
-                // On a node of the previous release, the shell refuses the drop of a parent instead.
-                Err(error)
-                    if pragma == Some(ENFORCE_EXCEPT_DROP)
-                        && is_drop_exception_unknown(&error.to_string()) =>
-                {
-                    pragma = Some(ENFORCE);
-                }
-                begun => return Ok(begun),
-            }
-        }
+        options.mode = mode;
+        options.releases_lock = releases_lock;
+
+        let pragma = self.session_pragma()?;
+        self.session.foreign_keys.session_pragma = pragma;
+        let own = self.session.pragmas.values().cloned();
+        options.settings = pragma.map(Statement::new).into_iter().chain(own).collect();
+
+        let beginning = self.connection.client().transaction_with(options);
+        self.connection.wait(async { Ok::<_, Failure>(beginning.await) })
     }
 
     /// Runs a statement in the transaction on the server, and prints its result. The writes of a script are queued

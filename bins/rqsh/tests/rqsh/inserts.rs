@@ -7,6 +7,7 @@ use crate::{
     server::{Server, Step, http_response},
 };
 
+const CURRENT: &str = concat!("rqd/", env!("CARGO_PKG_VERSION"));
 const SCRIPT: &str = "\nINSERT INTO t VALUES (1);\ninsert into t\nvalues (2);\n";
 
 /// Runs [`SCRIPT`] on a server with this name, and returns the bodies of its writes.
@@ -23,7 +24,7 @@ fn run_on(name: &'static str, response: Vec<Step>) -> (RunOutput, Vec<String>) {
 
 #[test]
 fn inserts_are_sent_unchanged_and_singly_to_older_servers() {
-    let (output, writes) = run_on("rqd/0.12.0", http_response("200 OK", DONE));
+    let (output, writes) = run_on(CURRENT, http_response("200 OK", DONE));
     assert_eq!(output.code, Some(0), "{output:?}");
     assert_eq!(writes, [r#"["INSERT INTO t VALUES (1);\ninsert into t\nvalues (2);"]"#]);
     for name in ["rqd/0.11.0", "rqlite"] {
@@ -36,7 +37,7 @@ fn inserts_are_sent_unchanged_and_singly_to_older_servers() {
 fn an_unknown_outcome_names_the_lines() {
     let without_offset = r#"{"results":[{"error":"no","code":"constraint_violation"}]}"#;
     for response in [Vec::new(), http_response("200 OK", without_offset)] {
-        let (output, writes) = run_on("rqd/0.12.0", response);
+        let (output, writes) = run_on(CURRENT, response);
         assert!(output.stderr.contains("the statements on lines 2 to 4: "), "{output:?}");
         assert!(output.stderr.contains("at level strong"), "{output:?}");
         assert_eq!(writes.len(), 1);
@@ -47,7 +48,7 @@ fn an_unknown_outcome_names_the_lines() {
 fn cancelled_inserts_are_not_sent_again() {
     let head = "200 OK\nX-Rq-Error: sqlite_failure; outcome=not-done";
     let body = format!(r#"{{"results":[],"error":"{CANCELLED_WRITE}"}}"#);
-    let (output, writes) = run_on("rqd/0.12.0", http_response(head, &body));
+    let (output, writes) = run_on(CURRENT, http_response(head, &body));
     assert!(
         output.stderr.contains("input:2: ") && output.stderr.contains(CANCELLED_WRITE),
         "{output:?}"

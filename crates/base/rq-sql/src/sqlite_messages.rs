@@ -168,11 +168,6 @@ pub fn is_caused_by_foreign_keys(message: &str) -> bool {
     is_missing_parent(message) || message.contains("Cannot add a REFERENCES column")
 }
 
-/// Whether a server has rejected [`crate::foreign_keys::ENFORCE_EXCEPT_DROP`], if that was sent.
-pub fn is_drop_exception_unknown(message: &str) -> bool {
-    message.contains("near \"EXCEPT\": syntax error")
-}
-
 /// Whether SQLite has reported corruption. SQL can provoke that on an intact file.
 pub fn is_corruption(message: &str) -> bool {
     message.contains("database disk image is malformed")

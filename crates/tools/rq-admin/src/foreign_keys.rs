@@ -8,8 +8,8 @@ use rq_api::{
 };
 use rq_client::{Client, Effect, Error, Statement};
 use rq_sql::{
-    foreign_keys::{DISABLE, ENFORCE_EXCEPT_DROP, Review, Schema, Undecided},
-    sqlite_messages::{is_caused_by_foreign_keys, is_drop_exception_unknown},
+    foreign_keys::{DISABLE, Review, Schema, Undecided},
+    sqlite_messages::is_caused_by_foreign_keys,
 };
 pub use rq_sqlite::is_true;
 use rq_terminal::{
@@ -117,14 +117,6 @@ pub fn refusal(undecided: &Undecided) -> Failure {
     Failure::new(Exit::Refused, message)
 }
 
-/// The refusal of a drop that the cluster could not keep from cascading.
-pub fn drop_refusal() -> Failure {
-    let message = "the cluster cannot drop a parent table under enforced foreign keys until it has apply rules 11, so \
-                   the drop was not run. Complete the upgrade to 0.12.0, or add --fk=false (or set RQ_FK=false) to run this \
-                   without foreign keys";
-    Failure::new(Exit::Refused, message)
-}
-
 /// Names the switch, if the `pragma` that a tool has sent may have caused an error.
 pub fn advice(pragma: Option<&str>, message: &str) -> Option<&'static str> {
     let is_enforced = pragma.is_some_and(|pragma| pragma != DISABLE);
@@ -134,12 +126,6 @@ pub fn advice(pragma: Option<&str>, message: &str) -> Option<&'static str> {
 
 /// Adds the [`advice`] to a failure.
 pub fn explain(pragma: Option<&str>, mut failure: Failure) -> Failure {
-    if pragma == Some(ENFORCE_EXCEPT_DROP)
-        && is_drop_exception_unknown(&failure.message)
-        && failure.message.contains(ENFORCE_EXCEPT_DROP)
-    {
-        return drop_refusal();
-    }
     if let Some(advice) = advice(pragma, &failure.message) {
         failure.message += &format!("\n{advice}");
     }

@@ -56,12 +56,8 @@ export async function review(statements, signal) {
 export async function sendAfter(pragma, statements, send) {
   if (!pragma) return send(statements);
   const [own, ...results] = await send([pragma, ...statements]);
-  if (own.error === undefined) return results.map((result) => withAdvice(pragma, result));
-  if (!own.error.includes("EXCEPT")) throw new Error(own.error);
-  throw new Error(
-    "Not run: until its upgrade is complete, the cluster cannot drop a parent table while foreign keys are " +
-      `enforced. To run this without them, ${SWITCH} off.`,
-  );
+  if (own.error !== undefined) throw new Error(own.error);
+  return results.map((result) => withAdvice(pragma, result));
 }
 
 /**
