@@ -345,17 +345,15 @@ fn a_user_who_may_only_write_gets_the_same_decisions() {
 }
 
 #[test]
-fn init_chooses_enforcement_unless_the_file_has_other_profiles() {
+fn init_chooses_enforcement_for_its_own_profiles() {
     let desk = Desk::new();
-    desk.ok("rqctl init db1 db2 db3");
-    let profiles = desk.path(".config/rq/config.toml");
-    assert!(fs::read_to_string(&profiles).unwrap().contains("fk = true"));
+    desk.ok("rqctl profile set old --host db9:4001");
+    desk.ok("rqctl init db1 db2 db3 && rqctl init db4 db5 db6 --name staging");
 
-    fs::remove_file(&profiles).unwrap();
-    desk.expect(
-        "rqctl profile set old --host db9:4001; rqctl init db4 db5 db6 --name other",
-        0,
-        "RQ_FK=true",
-    );
-    assert!(!fs::read_to_string(&profiles).unwrap().contains("fk"));
+    let profiles = fs::read_to_string(desk.path(".config/rq/config.toml")).unwrap();
+    for (name, is_enforced) in [("old", false), ("prod", true), ("staging", true)] {
+        let mut sections = profiles.split("[profiles.");
+        let section = sections.find(|it| it.starts_with(&format!("{name}]"))).unwrap();
+        assert_eq!(section.contains("fk = true"), is_enforced, "{name}: {profiles}");
+    }
 }

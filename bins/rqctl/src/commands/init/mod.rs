@@ -184,12 +184,8 @@ fn publish(
     write(root)?;
     hide_from_git(root)?;
     let mut profiles = Profiles::own()?;
-    let is_only_cluster = profiles.profiles.is_empty();
-    profiles.profiles.extend(new_profiles);
-
-    // rq 0.11.0 would reject the whole file for a key that it does not know.
-    if is_only_cluster {
-        profiles.profiles.values_mut().for_each(|settings| settings.fk = Some(true));
+    for (name, settings) in new_profiles {
+        profiles.profiles.insert(name, Settings { fk: Some(true), ..settings });
     }
     fs::rename(root, directory).map_err(|error| files::failed("create", directory, &error))?;
     profiles.save().map(drop).inspect_err(|_| drop(fs::rename(directory, root)))
@@ -217,12 +213,6 @@ fn summary(args: &Init, directory: &Path, contents: &str, archive: Option<&str>)
             "The nodes will archive to {}\n\
              If an archive already exists there, the new cluster restores it and takes it over.\n",
             rq_text::without_credentials(archive)
-        ));
-    }
-    if Profiles::own().is_ok_and(|own| own.profiles.get(name).is_some_and(|it| it.fk.is_none())) {
-        text.push_str(&format!(
-            "To let the tools run cascades, set RQ_FK=true, or once none of them is 0.11.0: {}\n",
-            command_line(&["rqctl", "profile", "set", name, "--fk"])
         ));
     }
     if args.instance {
