@@ -163,9 +163,6 @@ struct SqlErrorMessage {
     message: String,
     #[prost(bool, tag = "3")]
     write: bool,
-    /// Overrides `kind` unless it is 0. Release 0.11.0 sends the kinds 15 and 16 here.
-    #[prost(uint32, tag = "4")]
-    precise_kind: u32,
 }
 
 impl From<TimedOutcome> for OutcomeMessage {
@@ -178,7 +175,6 @@ impl From<TimedOutcome> for OutcomeMessage {
             Outcome::Rows(rows) => OutcomeBody::Rows(rows.into()),
             Outcome::Error(error) => OutcomeBody::Error(SqlErrorMessage {
                 kind: write_kind(error.kind),
-                precise_kind: 0,
                 message: error.message,
                 write: error.origin == Origin::Write,
             }),
@@ -203,9 +199,7 @@ impl TryFrom<OutcomeMessage> for TimedOutcome {
             }
             OutcomeBody::Rows(rows) => Outcome::Rows(rows.try_into()?),
             OutcomeBody::Error(error) => Outcome::Error(SqlError {
-                kind: read_kind(error.precise_kind)
-                    .or(read_kind(error.kind))
-                    .unwrap_or(ErrorKind::Other),
+                kind: read_kind(error.kind).unwrap_or(ErrorKind::Other),
                 message: error.message,
                 origin: if error.write { Origin::Write } else { Origin::Read },
             }),

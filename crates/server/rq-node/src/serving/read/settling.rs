@@ -52,8 +52,7 @@ impl Reads {
                 }
             };
             match settled {
-                // A leader of the previous release has no such queue.
-                Ok(()) | Err(Error::UnknownCall(_)) => return Ok(()),
+                Ok(()) => return Ok(()),
                 Err(error) if router.wait_to_retry(&mut attempt, &error).await => {}
                 Err(error) => return Err(error),
             }

@@ -138,9 +138,7 @@ struct CallMessage {
     action: Option<ActionMessage>,
     #[prost(bool, tag = "100")]
     holds_lock: bool,
-    /// Always set. Release 0.11.0 sends its [`Stamp`] only then.
-    #[prost(bool, tag = "50")]
-    accepts_stamp: bool,
+    // Tag 50 is reserved: 0.12.0 sends it.
     #[prost(message, optional, tag = "51")]
     concurrent: Option<ConcurrentCall>,
 }
@@ -251,7 +249,6 @@ impl LeaderCall {
             valid_at,
             releases_lock,
             holds_lock,
-            accepts_stamp: true,
             concurrent,
             action,
         };
@@ -271,7 +268,6 @@ impl LeaderCall {
             valid_at,
             releases_lock,
             holds_lock,
-            accepts_stamp: _,
             concurrent,
             action,
         } = CallMessage::decode(bytes).map_err(|error| error.to_string())?;
