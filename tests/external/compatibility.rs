@@ -17,16 +17,12 @@ mod json;
 mod metrics;
 mod openapi;
 
-/// The commit of the last release, 0.11.0. `.ci/semver` reads this line too.
-const LAST_RELEASE: &str = "21b20c87bc74c4194c521fa46f9b237023b8f096";
+/// The commit of the last release, 0.12.0. `.ci/semver` reads this line too.
+const LAST_RELEASE: &str = "c01c8272c1c1e2392ff56a9e05957a896f8a5f10";
 
 /// The changes that break users of the last release on purpose, as these tests report them. Each
 /// has an upgrade step in the changelog.
-const INTENDED_BREAKS: &[&str] = &[
-    "missing: rqctl runbook, argument 1, value migration",
-    "missing: rqctl runbook, argument 1, value nightly-backup",
-    "missing: rqctl runbook, argument 1, value replace-disk",
-];
+const INTENDED_BREAKS: &[&str] = &[];
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {

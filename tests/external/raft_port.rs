@@ -1,17 +1,26 @@
-//! A cluster of the previous release, with users and an open Raft port, adopts a secret and is downgraded again.
+//! A running cluster with users and an open Raft port adopts a secret.
 
 use std::{fs, process::Command, time::Duration};
 
 use rq_tests::{Node, Process, binaries, free_addresses, wait_until};
 
-use crate::{Suite, desk::Desk, isolation::isolated, releases::previous_rqd};
+use crate::{
+    Suite,
+    clients::tool,
+    desk::Desk,
+    isolation::{in_new_network, isolated},
+};
 
 const NAME: &str = "raft_port::a_running_cluster_adopts_a_secret";
 const WAIVER: &str = "RQ_ALLOW_OPEN_RAFT";
 const USERS: &str = r#"[{"username": "*", "perms": ["all"]}]"#;
 
 pub(super) fn suites() -> Vec<Suite> {
-    vec![Suite { name: NAME, need: || previous_rqd().map(drop), run: || isolated(NAME, run) }]
+    vec![Suite {
+        name: NAME,
+        need: || tool(in_new_network().arg("true")),
+        run: || isolated(NAME, run),
+    }]
 }
 
 /// Three nodes whose Raft ports listen on all addresses of the test's network namespace.
@@ -32,10 +41,10 @@ impl Site {
             let (http, raft) = free_addresses();
             let everywhere = raft.replace("127.0.0.1", "0.0.0.0");
             let node = Node::builder()
-                .program(&previous_rqd().unwrap())
+                .variable(WAIVER, "true")
                 .addresses(&http, &raft)
                 .flags(["-node-id", id, "-raft-addr", &everywhere, "-raft-adv-addr", &raft])
-                .flags(["-auth", &desk.name("users.json"), "-stay-compatible=0.10"])
+                .flags(["-auth", &desk.name("users.json")])
                 .flags(nodes.first().map(|first| format!("-join={}", first.raft_addr())));
             nodes.push(node.errors_expected().start());
         }
@@ -90,7 +99,6 @@ fn run() {
         let flags = [node.flags(), &[format!("-cluster-secret-file={secret}")]].concat();
         node.reconfigure(None, &flags);
     };
-    let previous = previous_rqd().unwrap();
 
     // The first node has no -join, and is told of the rolls nevertheless.
     let first = &site.nodes[0];
@@ -99,23 +107,8 @@ fn run() {
     let rolls: Vec<_> = refusal.lines().filter(|line| line.contains("rqctl node roll")).collect();
     assert_eq!(rolls.len(), 3, "{refusal}");
 
-    // A node with the waiver and a secret works with nodes of the previous release that have neither.
-    let flags = site.nodes[2].flags().to_vec();
-    site.restart(2, |node| {
-        node.use_program(binaries::rqd());
-        node.set_variable(WAIVER, "true");
-        add_secret(node);
-    });
-    site.restart(2, |node| {
-        node.use_program(&previous);
-        node.reconfigure(None, &flags);
-    });
-
-    // The three rolls.
-    site.roll(rolls[0], |node| {
-        node.use_program(binaries::rqd());
-        node.set_variable(WAIVER, "true");
-    });
+    // The three rolls. The nodes could not have started without the variable of the first.
+    site.roll(rolls[0], |_| {});
     site.roll(rolls[1], add_secret);
     site.desk.expect("rqctl status", 8, &format!("unset {WAIVER}"));
     site.roll(rolls[2], |node| node.set_variable(WAIVER, ""));
@@ -123,8 +116,4 @@ fn run() {
 
     let stranger = format!("rqd -join-attempts 1 -join {} stranger", site.nodes[0].raft_addr());
     site.desk.expect(&stranger, 1, "it requires a cluster secret");
-
-    for position in 0..3 {
-        site.restart(position, |node| node.use_program(&previous));
-    }
 }

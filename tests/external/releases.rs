@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use crate::clients::tool;
 
 /// The commit of the previous release.
-const PREVIOUS_COMMIT: &str = "21b20c87bc74c4194c521fa46f9b237023b8f096";
+const PREVIOUS_COMMIT: &str = "c01c8272c1c1e2392ff56a9e05957a896f8a5f10";
 
 /// A release whose data is stored.
 pub(crate) struct Release {
@@ -52,8 +52,11 @@ pub(crate) const FORMAT_10: Release = Release { directory: "format-10", port: 49
 /// It has the format of 0.9.0.
 pub(crate) const RELEASE_0_10: Release = Release { directory: "format-10-0.10.0", ..FORMAT_10 };
 
-/// The previous release. It has the format of 0.9.0.
+/// It has the format of 0.9.0.
 pub(crate) const RELEASE_0_11: Release = Release { directory: "format-10-0.11.0", ..FORMAT_10 };
+
+/// The previous release, 0.12.0.
+pub(crate) const FORMAT_11: Release = Release { directory: "format-11", ..FORMAT_10 };
 
 /// The path of the previous release's `rqd`.
 pub(crate) fn previous_rqd() -> Result<PathBuf, String> {
@@ -95,7 +98,7 @@ fn previous_program(name: &str) -> Result<PathBuf, String> {
 
 fn decompress(name: &str, target: &Path) -> Result<(), String> {
     let directory = env::var_os("RQ_TEST_RELEASES").ok_or("RQ_TEST_RELEASES is not set")?;
-    let stored = Path::new(&directory).join(format!("{}/{name}.xz", RELEASE_0_11.directory));
+    let stored = Path::new(&directory).join(format!("{}/{name}.xz", FORMAT_11.directory));
     let script = r#"xz -dc "$1" > "$2" && chmod +x "$2" && "$2" --version"#;
     let mut shell = Command::new("sh");
     tool(shell.args(["-c", script, "sh"]).arg(workspace_root().join(stored)).arg(target))

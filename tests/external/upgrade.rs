@@ -20,7 +20,8 @@ use self::{
     },
     replays::{
         a_new_node_joins, a_single_node_replays_its_log,
-        entries_of_another_sqlite_wait_for_every_member, two_members_write_before_the_third_starts,
+        entries_of_another_sqlite_wait_for_every_member,
+        local_times_and_wrong_results_are_replayed, two_members_write_before_the_third_starts,
     },
     rolling::{
         a_downgraded_member_delays_the_new_rules, an_incomplete_upgrade_is_finished_first,
@@ -35,7 +36,7 @@ use crate::{
     isolation::{in_new_network, isolated},
     releases::{
         FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9,
-        FORMAT_10, RELEASE_0_10, RELEASE_0_11, Release, previous_rqd,
+        FORMAT_10, FORMAT_11, RELEASE_0_10, RELEASE_0_11, Release, previous_rqd,
     },
 };
 
@@ -94,13 +95,18 @@ pub(super) fn suites() -> Vec<Suite> {
         stored!("format_10_0_11_0", RELEASE_0_11:
             backups_and_archives_restore, the_change_stream_continues, recorded_writes_are_undone,
             watched_databases_restore, recorded_migrations_are_undone, stored_maintenance_continues,
-            a_stored_shrink_continues, a_compatible_node_stops_after_a_missed_switch),
-        suites_of!("previous", RELEASE_0_11, need_previous_rqd:
+            a_stored_shrink_continues),
+        stored!("format_11", FORMAT_11:
+            backups_and_archives_restore, the_change_stream_continues, recorded_writes_are_undone,
+            watched_databases_restore, recorded_migrations_are_undone, stored_maintenance_continues,
+            a_stored_shrink_continues, a_compatible_node_stops_after_a_missed_switch,
+            local_times_and_wrong_results_are_replayed, a_pending_claim_keeps_its_write),
+        suites_of!("previous", FORMAT_11, need_previous_rqd:
             rolling_upgrade_under_load, mixed_versions_interoperate,
             errors_cross_between_the_releases, one_command_upgrades_the_cluster,
             a_downgraded_member_delays_the_new_rules, the_previous_release_refuses_the_new_rules,
             a_compatible_node_is_downgraded, a_compatible_cluster_is_downgraded),
-        suites_of!("previous", FORMAT_9, need_previous_rqd: an_incomplete_upgrade_is_finished_first),
+        suites_of!("previous", RELEASE_0_11, need_previous_rqd: an_incomplete_upgrade_is_finished_first),
     ]
     .concat()
 }
@@ -129,6 +135,15 @@ fn assert_rows(release: &Release, node: &Node, expected: &Path) {
         assert_eq!(&Value::Array(node.rows(&sql)), rows, "{table}");
     }
     assert_eq!(node.value("PRAGMA integrity_check"), "ok");
+}
+
+/// Checks the results that the old release has recorded for one of the nodes in `rules`.
+fn assert_recorded_results(node: &Node, data: &Path, name: &str) {
+    let expected: Value =
+        serde_json::from_slice(&fs::read(data.join("expected.json")).unwrap()).unwrap();
+    for (sql, rows) in expected[name].as_object().unwrap() {
+        assert_eq!(&Value::Array(node.rows(sql)), rows, "{sql}");
+    }
 }
 
 /// The flag that continues the archive in `data`, if the release wrote one.
@@ -347,6 +362,19 @@ fn a_stored_shrink_continues(release: &Release) {
     rqctl(&["undo", expected["mistake"].as_str().unwrap()]);
     assert_eq!(Value::Array(node.rows("SELECT * FROM prices")), expected["prices"]);
     cluster.assert_equal_images();
+}
+
+/// The node was rebuilt from its archive, and has a write that waits for the takeover.
+fn a_pending_claim_keeps_its_write(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("rules");
+    let archive = data.join("archive").display().to_string();
+    let node = Node::builder()
+        .addresses(&address(release.port + 82), &address(release.port + 83))
+        .flags(["-node-id=1", "-archive", &archive, "-restore-from", &archive])
+        .directory(&data.join("rebuilt"))
+        .start();
+    assert_recorded_results(&node, &data, "rebuilt");
 }
 
 /// The archive of the watcher restores, and continues from another path.

@@ -9,14 +9,23 @@ use crate::{
     clients::{source, tool},
     mount::{need_fuse, rqctl, shell},
     releases::{
-        FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10, RELEASE_0_11,
-        Release, previous_rqctl, previous_rqd,
+        FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, FORMAT_11, RELEASE_0_10,
+        RELEASE_0_11, Release, previous_rqctl, previous_rqd,
     },
     upgrade::start_at,
 };
 
-const RELEASES: [Release; 8] =
-    [FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10, RELEASE_0_11];
+const RELEASES: [Release; 9] = [
+    FORMAT_5,
+    FORMAT_6,
+    FORMAT_7,
+    FORMAT_8,
+    FORMAT_9,
+    FORMAT_10,
+    RELEASE_0_10,
+    RELEASE_0_11,
+    FORMAT_11,
+];
 /// The HTTP port of the first stored node.
 const FIRST_PORT: u16 = 4921;
 /// Connects to the node with the stored Compose project.
@@ -68,7 +77,7 @@ fn assert_directories_open(release: &Release) {
 
 /// The application moves between an old and a new host while none, some and all of the nodes are upgraded.
 pub(super) fn an_application_runs_throughout_a_rolling_upgrade() {
-    let directory = RELEASE_0_11.data();
+    let directory = FORMAT_11.data();
     let data = directory.path().join("apps");
     let mut cluster = start_at(FIRST_PORT, &data, &previous_rqd().unwrap());
     let acknowledged = data.join("acknowledged");

@@ -6,7 +6,7 @@ use rq_tests::{Mount, Node, binaries, cluster::Cluster, wait_until};
 
 use super::{connect, hosts, need_fuse, number, rqctl, shell};
 use crate::releases::{
-    FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, RELEASE_0_10,
+    FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMAT_9, FORMAT_10, FORMAT_11, RELEASE_0_10,
     RELEASE_0_11, Release, previous_rqctl, previous_rqd,
 };
 
@@ -27,6 +27,7 @@ pub(super) fn the_stored_cache_catches_up() {
         FORMAT_10,
         RELEASE_0_10,
         RELEASE_0_11,
+        FORMAT_11,
     ]
     .iter()
     .for_each(assert_cache_catches_up);

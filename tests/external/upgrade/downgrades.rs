@@ -12,7 +12,7 @@ use super::{
 };
 use crate::releases::{Release, previous_rqd};
 
-const STAY_COMPATIBLE: &str = "-stay-compatible=0.11";
+const STAY_COMPATIBLE: &str = "-stay-compatible=0.12";
 const NO_STEP_LIMIT: &str = "-limit-write-steps=0";
 
 /// Starts a write that runs until it is cancelled, and cancels it.
@@ -50,7 +50,7 @@ fn try_new_version(node: &Node, directory: &Path, ids: &str) {
     node.post("/v3/pipeline", json!({ "requests": requests }).to_string());
     node.post("/db/execute?archived=1m", r#"["INSERT INTO trial VALUES (4)"]"#);
     let status = rqctl(&["status"]);
-    let remark = format!("0.11 remains possible (-stay-compatible on {ids})");
+    let remark = format!("0.12 remains possible (-stay-compatible on {ids})");
     assert!(status.contains(&remark), "{status}");
 }
 

@@ -7,7 +7,7 @@ use std::{fs, path::Path};
 
 use rq_tests::{Node, binaries, cluster::Cluster};
 
-use super::{address, assert_rows, launch, prepare};
+use super::{address, assert_recorded_results, assert_rows, launch, prepare};
 use crate::releases::Release;
 
 const FREQUENT_CHECKS: &str = "-check-interval=200ms";
@@ -28,6 +28,21 @@ pub(super) fn a_single_node_replays_its_log(release: &Release) {
         .start();
     assert_rows(release, &node, &data.join("expected.json"));
     node.execute(r#"["CREATE TABLE new (x)"]"#);
+}
+
+/// The entries ran in the time zone of Berlin, and stored results that SQLite 3.55.0 gets wrong.
+pub(super) fn local_times_and_wrong_results_are_replayed(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("rules");
+    remove_wal(&data.join("node-1"));
+
+    let node = Node::builder()
+        .addresses(&address(release.port + 80), &address(release.port + 81))
+        .flags(["-node-id=1"])
+        .variable("TZ", "JST-9")
+        .directory(&data.join("node-1"))
+        .start();
+    assert_recorded_results(&node, &data, "node-1");
 }
 
 pub(super) fn two_members_write_before_the_third_starts(release: &Release) {

@@ -202,11 +202,11 @@ pub(super) fn an_incomplete_upgrade_is_finished_first(release: &Release) {
     let directory = release.data();
     let data = directory.path().join("three");
     let old = previous_rqd().unwrap();
-    let mut cluster = start_with_flags(release.port + 10, &data, &old, &["-stay-compatible=0.8"]);
+    let mut cluster = start_with_flags(release.port + 10, &data, &old, &["-stay-compatible=0.11"]);
 
     // The upgraded node does not become ready, and says why. The others keep serving.
     replace_program(&mut cluster, 2, binaries::rqd(), &[]);
-    let advice = "run 0.11 without -stay-compatible on all members first";
+    let advice = "run 0.12 without -stay-compatible on all members first";
     cluster
         .wait("the node gives no advice", || cluster.node(2).log().contains(advice).then_some(()));
     assert_eq!(cluster.node(2).get("/readyz").status, 503);

@@ -1,13 +1,13 @@
-//! Checks that internode messages have the same bytes as in release 0.11.0, which a rolling upgrade relies on.
+//! Checks that internode messages have the same bytes as in release 0.12.0, which a rolling upgrade relies on.
 //! A response may have further fields, which that release ignores.
 
 use bytes::Bytes;
 
 use crate::base::protobuf::Fields;
 
-/// The sample messages of the fuzzing decoders as 0.11.0 encoded them: a decoder's name and hexadecimal bytes per line.
-/// If this release encodes a message differently on purpose, ` -> ` and the new bytes follow. 0.11.0 must read those too.
-const RELEASED: &str = include_str!("wire-0.11.0.txt");
+/// The sample messages of the fuzzing decoders as 0.12.0 encoded them: a decoder's name and hexadecimal bytes per line.
+/// If this release encodes a message differently on purpose, ` -> ` and the new bytes follow. 0.12.0 must read those too.
+const RELEASED: &str = include_str!("wire-0.12.0.txt");
 
 #[test]
 fn messages_are_encoded_and_decoded_as_in_the_released_version() {
