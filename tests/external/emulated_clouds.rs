@@ -39,9 +39,7 @@ pub(crate) fn suites() -> Vec<Suite> {
 
 fn need_azurite() -> Result<(), String> {
     skipping::need_npm_registry()?;
-    let version_check = "process.exit(parseInt(process.versions.node) >= 22 ? 0 : 1)";
-    tool(Command::new(local_reads::node()).args(["-e", version_check]))
-        .map_err(|error| format!("Azurite needs Node.js 22; set NODE_PROGRAM ({error})"))?;
+    local_reads::need_current_node()?;
 
     install("azurite", "package-lock.json", |place| {
         for file in ["package.json", "package-lock.json"] {

@@ -26,7 +26,7 @@ use tempfile::TempDir;
 use crate::{
     Suite,
     clients::{install, need_go, need_python, place, source, tool},
-    local_reads::node,
+    local_reads::{need_current_node, node},
 };
 
 /// The line with which an application asks for the leader to be killed.
@@ -41,6 +41,9 @@ const USERS: &str = r#"[
 const TOKEN: &str = "app:secret";
 /// [`TOKEN`] as the value of a header.
 const AUTHORIZATION: &str = "Basic YXBwOnNlY3JldA==";
+
+/// The requirements of `sqlalchemy-libsql`, which has no build for the project's version of Python.
+const OLD_DIALECT: &str = "sqlalchemy_libsql";
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {
@@ -68,7 +71,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         python("libsql::orders_in_python", orders_in_python),
         python("libsql::python", || run_across_a_failover(&mut python_script("driver.py"))),
         python("libsql::rehearsal_of_alembic", rehearsal_of_alembic),
-        python("libsql::sqlalchemy", || run_across_a_failover(&mut python_script("orm.py"))),
+        Suite { name: "libsql::sqlalchemy", need: || need_python(OLD_DIALECT), run: old_dialect },
         python("libsql::turso_sqlalchemy", || python_recipe("turso_orm.py", "database.py")),
         python("libsql::turso_sqlalchemy_async", || {
             python_recipe("turso_async_orm.py", "async_database.py");
@@ -83,9 +86,7 @@ pub(crate) fn suites() -> Vec<Suite> {
 
 pub(crate) fn need_javascript() -> Result<(), String> {
     crate::skipping::need_npm_registry()?;
-    let is_recent = "process.exit(process.features.typescript ? 0 : 1)";
-    tool(Command::new(node()).args(["-e", is_recent]))
-        .map_err(|error| format!("NODE_PROGRAM must be Node.js 22.18 or later: {error}"))?;
+    need_current_node()?;
     install("libsql_js", "package-lock.json", |place| {
         copy("libsql_js", &["package.json", "package-lock.json"]);
         tool(npm().args(["ci", "--ignore-scripts", "--no-audit"]).current_dir(place))
@@ -412,6 +413,11 @@ fn python_script(file: impl AsRef<Path>) -> Command {
     let mut python = Command::new(place("libsql_python").join("venv/bin/python"));
     python.arg("-B").arg(source("libsql_python").join(file));
     python
+}
+
+fn old_dialect() {
+    let mut python = Command::new(place(OLD_DIALECT).join("venv/bin/python"));
+    run_across_a_failover(python.arg("-B").arg(source("libsql_python").join("orm.py")));
 }
 
 fn python_example(file: &str, example: &str) {

@@ -30,6 +30,13 @@ pub(crate) fn node() -> String {
     env::var("NODE_PROGRAM").unwrap_or_else(|_| "node".to_owned())
 }
 
+/// Checks that [`node`] has the version that the project requires.
+pub(crate) fn need_current_node() -> Result<(), String> {
+    let is_current = "process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)";
+    tool(Command::new(node()).args(["-e", is_current]))
+        .map_err(|error| format!("Node.js 26 or later is required; set NODE_PROGRAM ({error})"))
+}
+
 /// Runs the page's example in this language next to a node.
 fn run(kind: &str, interpreter: &[&str], expected: &str) {
     let page = fs::read_to_string(workspace_root().join("man/local-reads.md")).unwrap();

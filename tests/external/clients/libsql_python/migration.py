@@ -2,11 +2,11 @@
 
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
-from sqlalchemy import create_engine
 
-from scenario import TOKEN, URL
+from database import engine
+from scenario import check
 
-engine = create_engine(URL.replace("http:", "sqlite+libsql:"), connect_args={"auth_token": TOKEN})
 with engine.begin() as connection:
+    check(connection.exec_driver_sql("PRAGMA foreign_keys").scalar(), 1)
     with Operations(MigrationContext.configure(connection)).batch_alter_table("author") as author:
         author.alter_column("name", nullable=False)

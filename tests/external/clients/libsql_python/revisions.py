@@ -1,13 +1,14 @@
 """Writes and applies one stage of the migrations in `migration_tools.rs` with Alembic."""
 
+import os
 import sys
 from pathlib import Path
 
 from alembic import command
 from alembic.config import Config
-from sqlalchemy import create_engine
 
-from scenario import TOKEN, URL
+from database import engine
+from scenario import URL
 
 ENVIRONMENT = """
 from alembic import context
@@ -38,8 +39,7 @@ Path("env.py").write_text(ENVIRONMENT)
 Path("versions/first.py").write_text(FIRST)
 Path("versions/second.py").write_text(SECOND + (MISTAKE if stage == "bad" else ""))
 # With foreign keys on, the rebuild also deletes the posts.
-url = f"{URL}/foreign-keys/{'on' if stage == 'bad' else 'off'}/"
-engine = create_engine(url.replace("http:", "sqlite+libsql:"), connect_args={"auth_token": TOKEN})
+os.environ["DATABASE_URL"] = f"{URL}/foreign-keys/{'on' if stage == 'bad' else 'off'}/"
 with engine.begin() as connection:
     config = Config(attributes={"connection": connection})
     config.set_main_option("script_location", ".")

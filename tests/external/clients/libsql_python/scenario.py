@@ -1,11 +1,16 @@
 """The interface between a scenario and the test that runs it; see `libsql.rs`."""
 
+import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 URL: str = sys.argv[1]
 TOKEN: str = sys.argv[2]
+
+# The manual's recipes read these when they connect.
+os.environ["DATABASE_URL"] = URL
+os.environ["DATABASE_AUTH_TOKEN"] = TOKEN
 
 
 def kill_leader() -> None:

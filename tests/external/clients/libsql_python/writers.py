@@ -3,10 +3,11 @@
 from concurrent.futures import ThreadPoolExecutor
 from threading import Barrier
 
-from sqlalchemy import create_engine, update
+from sqlalchemy import update
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
-from scenario import URL
+from database import engine
+from scenario import check
 
 WRITERS = 16
 
@@ -28,12 +29,11 @@ class Note(Base):
     text: Mapped[str]
 
 
-engine = create_engine(URL.replace("http:", "sqlite+libsql:"), pool_size=WRITERS)
 all_have_written = Barrier(WRITERS, timeout=120)
 
 
-def write(number: int) -> None:
-    """Runs one transaction, without retries."""
+def write(number: int) -> int:
+    """Runs one transaction, without retries, and returns the ID of its account."""
     with Session(engine) as session, session.begin():
         account = Account(owner=f"writer {number}", balance=0)
         session.add(account)
@@ -41,7 +41,8 @@ def write(number: int) -> None:
         all_have_written.wait()
         session.add(Note(text=f"{account.owner} has {account.id}"))
         session.execute(update(Account).where(Account.owner == "bank").values(balance=Account.balance + 1))
+        return account.id
 
 
 with ThreadPoolExecutor(WRITERS) as executor:
-    list(executor.map(write, range(WRITERS)))
+    check(len(set(executor.map(write, range(WRITERS)))), WRITERS)
