@@ -1,4 +1,5 @@
 //! Tests of the public interface.
 
+mod frozen;
 mod schema;
 mod split;
