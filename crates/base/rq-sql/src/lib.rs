@@ -9,6 +9,7 @@
 //! - [`token`], [`split`], [`classify`]: SQLite's lexical rules, enough to cut a text into statements
 //!   and to recognise the few kinds that need special treatment. Never used to judge whether
 //!   SQL is valid: that is SQLite's business.
+//! - [`frozen`]: those rules, and all other functions that decide the effect of a log entry.
 //! - [`access`]: whether a statement writes.
 //! - [`batch`]: whether a statement can run in batches of rows.
 //! - [`export`]: the statements with which other programs export a database.
@@ -22,15 +23,13 @@
 //! - [`tables`]: queries that list the contents of a database, on a node or in a file.
 
 mod change;
-mod identifier;
 mod value;
 
 mod outcome;
 mod statement;
 
-pub mod token;
+pub mod frozen;
 
-pub mod access;
 pub mod batch;
 pub mod calls;
 pub mod classify;
@@ -42,14 +41,13 @@ pub mod literal;
 pub mod messages;
 pub mod parameters;
 pub mod schema;
-pub mod split;
 pub mod sqlite_messages;
 
 pub mod tables;
 
 pub use change::{ChangeKind, ChangedTable, RowChange};
+pub use frozen::{access, quoting::quote_identifier, split, token};
 pub use grants::Rights;
-pub use identifier::quote_identifier;
 pub use outcome::{Column, End, ErrorKind, Origin, Outcome, ResultSink, Rows, SinkError, SqlError};
 pub use statement::{Parameter, Statement};
 pub use value::{Value, ValueRef};

@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use data_encoding::{HEXLOWER_PERMISSIVE, HEXUPPER};
 
 use crate::ValueRef;
+pub use crate::frozen::quoting::quote_text;
 
 /// How many bytes are hex-encoded at a time.
 const HEX_CHUNK_BYTES: usize = 4096;
@@ -55,11 +56,6 @@ pub fn readable(value: ValueRef<'_>) -> String {
         }
         _ => exact(value),
     }
-}
-
-/// Puts text in single quotes, for messages and for places where SQL allows no expression.
-pub fn quote_text(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
 }
 
 /// Decodes the digits of a BLOB literal, in either case; `None` unless they are pairs of hexadecimal digits.

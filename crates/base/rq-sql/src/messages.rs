@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::ErrorKind;
+pub use crate::frozen::messages::{SpaceExceeded, StepsExceeded};
 
 /// The error of a write that a user has cancelled. Its code is shared with other errors.
 pub const CANCELLED_WRITE: &str =
@@ -22,48 +23,6 @@ pub struct NotAuthorized<'a>(pub &'a str);
 impl fmt::Display for NotAuthorized<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "not authorized: {}", self.0)
-    }
-}
-
-/// The error for a write that has exceeded this number of steps.
-#[derive(Clone, Copy, Debug)]
-pub struct StepsExceeded(pub u64);
-
-impl fmt::Display for StepsExceeded {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "statement stopped: its request needs more than {} steps, the limit of one request's work",
-            self.0
-        )
-    }
-}
-
-/// The error for a write that needs more disk space than one request may take.
-#[derive(Clone, Copy, Debug)]
-pub struct SpaceExceeded<'a> {
-    /// The ID of the node whose disk sets the limit.
-    pub node: &'a str,
-    /// The bytes that the node has free, or can free.
-    pub free: u64,
-    /// The bytes that one request may write.
-    pub budget: u64,
-}
-
-impl fmt::Display for SpaceExceeded<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let size = |bytes: u64| match bytes {
-            ..10_000_000 => format!("{} kB", bytes / 1000),
-            _ => format!("{} MB", bytes / 1_000_000),
-        };
-        write!(
-            f,
-            "database or disk is full: the request would write more than {}, its limit while node {} \
-             has {} free; split it, for example with rqctl batch",
-            size(self.budget),
-            self.node,
-            size(self.free)
-        )
     }
 }
 

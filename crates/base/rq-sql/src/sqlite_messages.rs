@@ -4,8 +4,11 @@
 //! An upgrade of SQLite must check these phrases. The tests in `rq-sqlite/src/error/message_tests.rs`
 //! provoke each of them in the real SQLite.
 //!
-//! A function that is marked as an *apply rule* decides the result or the effect of a log entry.
-//! Such a function must keep matching exactly the same errors, or replicas would diverge.
+//! The functions that decide the result or the effect of a log entry are frozen, and only re-exported here.
+
+pub use crate::frozen::messages::{
+    is_missing_column_in_expression, is_not_authorized, is_unexpected_token,
+};
 
 /// The kind of a name that SQLite could not resolve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,12 +28,6 @@ pub fn is_syntax_error(message: &str) -> bool {
     offending_token(message).is_some() || message == "incomplete input"
 }
 
-/// Whether the parser has rejected a token. Unlike [`is_syntax_error`], this excludes incomplete
-/// input and unrecognized tokens. This is an apply rule.
-pub fn is_unexpected_token(message: &str) -> bool {
-    message.ends_with("syntax error")
-}
-
 /// The token at which a syntax error was found.
 pub fn offending_token(message: &str) -> Option<&str> {
     let rest = message.strip_prefix("near \"").or(message.strip_prefix("unrecognized token: \""))?;
@@ -48,12 +45,6 @@ pub fn missing_column(message: &str) -> Option<&str> {
         Some((table, column)) if table.starts_with("table ") => Some(column),
         _ => message.strip_prefix("no such column: "),
     }
-}
-
-/// Whether an expression names a column that does not exist. Unlike [`missing_column`], this
-/// excludes the column list of an INSERT. This is an apply rule.
-pub fn is_missing_column_in_expression(message: &str) -> bool {
-    message.starts_with("no such column")
 }
 
 /// The name of a function that does not exist. The schema has a wording of its own.
@@ -103,11 +94,6 @@ pub fn needs_extension(message: &str) -> bool {
         || message.starts_with("no such module")
         || is_missing_tokenizer(message)
         || has_no_query_plan(message)
-}
-
-/// Whether the authorizer has refused a statement or a function. This is an apply rule.
-pub fn is_not_authorized(message: &str) -> bool {
-    message.starts_with("not authorized")
 }
 
 /// Whether an object with the name of a new one exists.

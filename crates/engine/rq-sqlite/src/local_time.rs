@@ -18,7 +18,7 @@ use std::{
     },
 };
 
-use rq_sql::token::{Token, tokens};
+use rq_sql::frozen::token::{Token, tokens};
 use rusqlite::{Connection, ffi};
 use serde::{Deserialize, Serialize};
 

@@ -7,8 +7,10 @@ use std::{sync::Arc, time::Duration};
 
 use rq_sql::{
     Column, End, Outcome, ResultSink, Rows, SinkError, Value, ValueRef,
-    classify::{begins_with, mentions},
-    token::tokens,
+    frozen::{
+        classify::{begins_with, mentions},
+        token::tokens,
+    },
 };
 use twox_hash::XxHash3_128;
 

@@ -7,10 +7,8 @@ use super::{
     references::{Names, has_conflict_action, names},
     statement::{BatchStatement, clause},
 };
-use crate::schema::{
-    ConstraintKind, ObjectKind, SchemaObject, TableDefinition,
-    cursor::{Cursor, significant_tokens},
-};
+use crate::frozen::cursor::{Cursor, significant_tokens};
+use crate::schema::{ConstraintKind, ObjectKind, SchemaObject, TableDefinition};
 
 /// What may happen to the rows of a table or view.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    schema::cursor::{Cursor, significant_tokens},
+    frozen::cursor::{Cursor, significant_tokens},
     token::{Token, TokenKind},
 };
 

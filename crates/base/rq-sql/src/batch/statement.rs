@@ -2,7 +2,7 @@
 
 use super::references::{Names, function_among, function_of_many_rows, names, tables_read};
 use crate::{
-    schema::cursor::{Cursor, significant_tokens},
+    frozen::cursor::{Cursor, significant_tokens},
     token::TokenKind,
 };
 

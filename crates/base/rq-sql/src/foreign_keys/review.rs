@@ -3,13 +3,14 @@
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use super::{
-    DISABLE, ENFORCE, ENFORCE_EXCEPT_DROP, Schema, TableRemoval, first_statement,
+    DISABLE, ENFORCE, ENFORCE_EXCEPT_DROP, Schema, TableRemoval,
     schema::Reach,
     write::{Operation, Write},
 };
 use crate::{
     batch::references::Names,
     classify::{Kind, first_keyword, kind, pragma_assignment},
+    frozen::drops::first_statement,
 };
 
 /// How much of a statement a refusal shows, in characters.

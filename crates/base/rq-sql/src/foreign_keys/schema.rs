@@ -8,10 +8,8 @@ use crate::{
         effects::{changed_columns, lowercase},
         references::{Names, has_conflict_action},
     },
-    schema::{
-        AlterColumn, Constraint, ConstraintKind, Reference, TableDefinition,
-        cursor::{Cursor, significant_tokens},
-    },
+    frozen::cursor::{Cursor, significant_tokens},
+    schema::{AlterColumn, Constraint, ConstraintKind, Reference, TableDefinition},
     token::Token,
 };
 

@@ -1,13 +1,13 @@
 //! Reads what a statement or a trigger writes.
 
-use super::first_statement;
 use crate::{
     batch::{
         references::{Names, names},
         statement::clause,
     },
     classify::{begins_with, mentions},
-    schema::cursor::{Cursor, significant_tokens},
+    frozen::cursor::{Cursor, significant_tokens},
+    frozen::drops::first_statement,
 };
 
 /// These phrases are reserved, so they can only begin a write.

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    ColumnDefinition, ObjectKind, SchemaObject, TableDefinition,
-    spelling::{display_name, same_definition, single_line},
+    ColumnDefinition, ObjectKind, SchemaObject, TableDefinition, spelling::same_definition,
 };
+use crate::frozen::spelling::{display_name, single_line};
 
 /// An object that was created, dropped or redefined. At least one side is present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

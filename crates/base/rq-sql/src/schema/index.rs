@@ -1,6 +1,6 @@
 //! Parses `CREATE INDEX`.
 
-use super::cursor::{Cursor, significant_tokens};
+use crate::frozen::cursor::{Cursor, significant_tokens};
 
 /// An index, as its definition describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]

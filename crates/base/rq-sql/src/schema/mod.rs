@@ -2,24 +2,22 @@
 //!
 //! The input is SQL that SQLite has accepted. Other text never causes a panic, but may not be
 //! rejected. Names are returned without their quotes.
-//!
-//! `ALTER COLUMN … TO` takes a table's columns and keys from [`TableDefinition`], so a change in
-//! which of those are recognized needs new apply rules.
 
-mod alter_column;
 mod comparison;
-pub(crate) mod cursor;
 mod index;
 mod spelling;
-mod table;
 mod virtual_tables;
 
-pub use alter_column::AlterColumn;
 pub use comparison::{ObjectChange, compare_schemas};
 pub use index::IndexDefinition;
-pub use spelling::{same_definition, single_line};
-pub use table::{ColumnDefinition, Constraint, ConstraintKind, Reference, TableDefinition};
+pub use spelling::same_definition;
 pub use virtual_tables::{Evidence, Owner, VirtualTables, user_tables};
+
+pub use crate::frozen::{
+    alter_column::AlterColumn,
+    spelling::single_line,
+    table::{ColumnDefinition, Constraint, ConstraintKind, Reference, TableDefinition},
+};
 
 /// The type of a row of `sqlite_schema`. Objects can be created in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -2,10 +2,9 @@
 
 use std::borrow::Cow;
 
-use super::cursor::significant_tokens;
 use crate::{
-    quote_identifier,
-    token::{Token, TokenKind, is_word_byte, tokens},
+    frozen::{cursor::significant_tokens, spelling::default_as_text},
+    token::{Token, TokenKind},
 };
 
 /// After these tokens, even a token in single quotes is a name.
@@ -110,30 +109,4 @@ fn atoms(sql: &str) -> Vec<Atom<'_>> {
 
 fn is_any(token: &Token<'_>, words: &[&str]) -> bool {
     words.iter().any(|word| token.text.eq_ignore_ascii_case(word))
-}
-
-/// The string that a token after `DEFAULT` denotes. SQLite reads a name there as a string.
-pub(super) fn default_as_text<'a>(token: &Token<'a>) -> Option<Cow<'a, str>> {
-    let keywords = ["NULL", "TRUE", "FALSE", "CURRENT_TIME", "CURRENT_DATE", "CURRENT_TIMESTAMP"];
-    if is_any(token, &keywords) { None } else { token.name() }
-}
-
-/// Replaces each run of comments and white space with one space.
-pub fn single_line(sql: &str) -> String {
-    let mut line = String::new();
-    for token in tokens(sql) {
-        if token.is_significant() {
-            line += token.text;
-        } else if !line.ends_with(' ') {
-            line.push(' ');
-        }
-    }
-    line.trim_matches(' ').to_owned()
-}
-
-/// A name for people, in quotes unless the name is one word.
-pub(super) fn display_name(name: &str) -> String {
-    let is_word = name.starts_with(|first: char| first.is_alphabetic() || first == '_')
-        && name.bytes().all(is_word_byte);
-    if is_word { name.to_owned() } else { quote_identifier(name) }
 }

@@ -6,16 +6,18 @@
 
 use std::{convert::Infallible, fmt::Debug};
 
-use rq_sql::{
+use rq_sql::frozen::{
     access::access,
+    alter_column::AlterColumn,
     classify::{begins_with, kind, mentions},
-    foreign_keys::{OrphanCheck, TableRemoval, drop_exception_length},
-    literal::quote_text,
-    messages::{SpaceExceeded, StepsExceeded},
-    quote_identifier,
-    schema::{AlterColumn, TableDefinition},
+    drops::{OrphanCheck, TableRemoval, drop_exception_length},
+    messages::{
+        SpaceExceeded, StepsExceeded, is_missing_column_in_expression, is_not_authorized,
+        is_unexpected_token,
+    },
+    quoting::{quote_identifier, quote_text},
     split::statements,
-    sqlite_messages::{is_missing_column_in_expression, is_not_authorized, is_unexpected_token},
+    table::TableDefinition,
     token::tokens,
 };
 

@@ -10,10 +10,10 @@
 mod full_text;
 mod plan;
 
-use rq_sql::{
-    literal::quote_text,
-    quote_identifier,
-    schema::{AlterColumn, TableDefinition},
+use rq_sql::frozen::{
+    alter_column::AlterColumn,
+    quoting::{quote_identifier, quote_text},
+    table::TableDefinition,
     token::tokens,
 };
 use rusqlite::{Connection, ffi};

@@ -224,7 +224,7 @@ impl PageLimit {
 
 /// The error for a statement that used more steps than were left of its request's budget `steps`.
 pub(crate) fn steps_exceeded(steps: u64, origin: Origin) -> SqlError {
-    let message = rq_sql::messages::StepsExceeded(steps).to_string();
+    let message = rq_sql::frozen::messages::StepsExceeded(steps).to_string();
     SqlError { kind: ErrorKind::StepLimit, message, origin }
 }
 

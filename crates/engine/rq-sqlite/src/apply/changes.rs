@@ -23,7 +23,7 @@ use std::{
 };
 
 use rq_history::row::{Operation, Side, is_identical};
-use rq_sql::{ChangeKind, ChangedTable, RowChange, Value, ValueRef, token};
+use rq_sql::{ChangeKind, ChangedTable, RowChange, Value, ValueRef, frozen::token};
 use rq_sync::lock;
 use rusqlite::{Connection, ffi};
 
@@ -481,11 +481,13 @@ impl ChangeBuffer {
         // SAFETY: `rowid` is null or points to a static, NUL-terminated string of SQLite.
         let rowid = unsafe { text(rowid) };
         let mut columns = vec![rowid.unwrap_or_else(|| "0".to_owned())];
-        columns.extend(table.columns.iter().map(|column| rq_sql::quote_identifier(column)));
+        columns.extend(
+            table.columns.iter().map(|column| rq_sql::frozen::quoting::quote_identifier(column)),
+        );
         let sql = format!(
             "SELECT {} FROM main.{}",
             columns.join(", "),
-            rq_sql::quote_identifier(&table.name)
+            rq_sql::frozen::quoting::quote_identifier(&table.name)
         );
         let mut rows = PreparedStatement::internal(connection, &sql)?;
         while self.loss_reason.is_none() && rows.step()? {

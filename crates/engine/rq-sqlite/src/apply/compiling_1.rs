@@ -1,7 +1,7 @@
 //! The charges of rules 1 for compiling a statement, apart from its length. Nodes running the first release refuse
 //! statements based on these charges, so all other nodes must too.
 
-use rq_sql::{
+use rq_sql::frozen::{
     split::statements,
     token::{Token, TokenKind, tokens},
 };

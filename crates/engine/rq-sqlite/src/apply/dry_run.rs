@@ -9,7 +9,7 @@
 
 use rq_sql::{
     Outcome,
-    access::{Access, access},
+    frozen::access::{Access, access},
 };
 use rusqlite::ffi;
 

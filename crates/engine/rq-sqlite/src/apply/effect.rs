@@ -3,7 +3,7 @@
 //! Debug builds compare the rows of all tables, including those in which virtual tables keep their content. So every
 //! test, simulation and fuzzer that commits a transaction checks this invariant.
 
-use rq_sql::{ResultSink as _, quote_identifier};
+use rq_sql::{ResultSink as _, frozen::quoting::quote_identifier};
 use rusqlite::Connection;
 
 use crate::{error::SqliteError, statement::prepared::PreparedStatement, transcript::Digester};

@@ -12,7 +12,7 @@ unsafe extern "C" {
     fn rq_has_negative_violations(database: *mut ffi::sqlite3) -> c_int;
 }
 
-/// Runs a query of an [`OrphanCheck`](rq_sql::foreign_keys::OrphanCheck).
+/// Runs a query of an [`OrphanCheck`](rq_sql::frozen::drops::OrphanCheck).
 pub(crate) fn query_texts(
     connection: &Connection,
     sql: &str,

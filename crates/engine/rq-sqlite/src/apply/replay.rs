@@ -2,7 +2,7 @@
 
 use rq_sql::{
     Outcome,
-    access::{Access, access},
+    frozen::access::{Access, access},
 };
 
 use crate::{

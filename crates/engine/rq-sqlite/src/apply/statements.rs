@@ -10,7 +10,7 @@
 
 use std::collections::HashMap;
 
-use rq_sql::token::tokens;
+use rq_sql::frozen::token::tokens;
 use rusqlite::Connection;
 
 use crate::{

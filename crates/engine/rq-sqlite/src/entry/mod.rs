@@ -11,7 +11,9 @@ pub(crate) mod shrink_step;
 
 use std::{fmt, time::Duration};
 
-use rq_sql::{ErrorKind, Origin, Outcome, RowChange, SqlError, Statement, messages::SpaceExceeded};
+use rq_sql::{
+    ErrorKind, Origin, Outcome, RowChange, SqlError, Statement, frozen::messages::SpaceExceeded,
+};
 use rq_undo::plan::UndoEntry;
 use rusqlite::ffi;
 

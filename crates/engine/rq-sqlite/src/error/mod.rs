@@ -20,7 +20,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_sql::{ErrorKind, Origin, SqlError, sqlite_messages::is_not_authorized};
+use rq_sql::{ErrorKind, Origin, SqlError, frozen::messages::is_not_authorized};
 use rusqlite::ffi;
 use thiserror::Error;
 

@@ -3,7 +3,7 @@
 //! Their results differ between a reader and the writer, so revalidation must not compare them. In doubt, a statement
 //! counts as reading data: that can cause a needless conflict, but never a lost update.
 
-use rq_sql::{
+use rq_sql::frozen::{
     access::{Access, access},
     classify::{Kind, kind, mentions},
     token::{Token, TokenKind, tokens},

@@ -6,7 +6,11 @@
 //! A rebuild indexes all of the content, whereas the application may have left out rows or words on
 //! purpose. The change is refused in that case, which the index's table of document sizes reveals.
 
-use rq_sql::{literal::quote_text, quote_identifier, schema::TableDefinition, token::tokens};
+use rq_sql::frozen::{
+    quoting::{quote_identifier, quote_text},
+    table::TableDefinition,
+    token::tokens,
+};
 use rusqlite::Connection;
 
 use super::{

@@ -2,10 +2,12 @@
 
 use rq_sql::{
     ValueRef,
-    classify::begins_with,
-    literal::quote_text,
-    quote_identifier,
-    schema::{AlterColumn, TableDefinition},
+    frozen::{
+        alter_column::AlterColumn,
+        classify::begins_with,
+        quoting::{quote_identifier, quote_text},
+        table::TableDefinition,
+    },
 };
 use rusqlite::{Connection, ffi};
 

@@ -107,7 +107,8 @@ impl ChangeRecorder {
                 && table.has_hidden_rowid
             {
                 let row_id = &table.columns.first()?.name;
-                let source = format!("FROM main.{}", rq_sql::quote_identifier(&name));
+                let source =
+                    format!("FROM main.{}", rq_sql::frozen::quoting::quote_identifier(&name));
                 let sql = format!(
                     "SELECT (SELECT min({row_id}) {source}), (SELECT max({row_id}) {source})"
                 );
@@ -173,7 +174,8 @@ fn exists(connection: &Connection, table: &str) -> bool {
 
 /// Whether a table is known to have no rows.
 fn is_empty(connection: &Connection, table: &str) -> bool {
-    let sql = format!("SELECT 1 FROM main.{} LIMIT 1", rq_sql::quote_identifier(table));
+    let sql =
+        format!("SELECT 1 FROM main.{} LIMIT 1", rq_sql::frozen::quoting::quote_identifier(table));
     PreparedStatement::internal(connection, &sql)
         .is_ok_and(|mut rows| matches!(rows.step(), Ok(false)))
 }

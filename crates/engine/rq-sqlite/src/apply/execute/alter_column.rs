@@ -1,7 +1,8 @@
 //! Runs the rebuild behind `ALTER COLUMN … TO` as one statement of a request.
 
 use rq_sql::{
-    ErrorKind, Origin, SqlError, schema::AlterColumn, sqlite_messages::is_unexpected_token,
+    ErrorKind, Origin, SqlError,
+    frozen::{alter_column::AlterColumn, messages::is_unexpected_token},
 };
 use rusqlite::{Connection, ffi};
 

@@ -5,7 +5,7 @@
 
 use rq_sql::{
     SqlError,
-    foreign_keys::{OrphanCheck, TableRemoval, drop_exception_length},
+    frozen::drops::{OrphanCheck, TableRemoval, drop_exception_length},
 };
 
 use super::Execution;

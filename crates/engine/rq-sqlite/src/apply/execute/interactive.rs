@@ -4,7 +4,7 @@
 
 use std::time::Instant;
 
-use rq_sql::{ErrorKind, Origin, Outcome, Rows, SqlError, token::tokens};
+use rq_sql::{ErrorKind, Origin, Outcome, Rows, SqlError, frozen::token::tokens};
 
 use super::Execution;
 use crate::{
@@ -223,7 +223,10 @@ impl Execution<'_> {
         let mut has_column = facts.uses_oid_column;
         // SQLite does not report the columns of an insert to the authorizer.
         if let Some(insert) = facts.insert.as_ref().filter(|_| lists_oid(sql)) {
-            let query = format!("SELECT * FROM {}", rq_sql::quote_identifier(&insert.table));
+            let query = format!(
+                "SELECT * FROM {}",
+                rq_sql::frozen::quoting::quote_identifier(&insert.table)
+            );
             let query = self.session.connection().prepare(&query);
             has_column = query.is_ok_and(|query| query.column_index("oid").is_ok());
         }

@@ -6,9 +6,11 @@
 
 use rq_sql::{
     SqlError, Statement,
-    classify::begins_with,
-    sqlite_messages::is_missing_column_in_expression,
-    token::{Token, TokenKind, tokens},
+    frozen::{
+        classify::begins_with,
+        messages::is_missing_column_in_expression,
+        token::{Token, TokenKind, tokens},
+    },
 };
 
 use super::{Execution, StatementResult};

@@ -8,7 +8,7 @@ use std::{
 };
 
 use rq_history::row::{Column, Table};
-use rq_sql::token::tokens;
+use rq_sql::frozen::token::tokens;
 use rq_undo::plan::ExternalIndex;
 use rusqlite::{Connection, ffi};
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rq_history::row::{Cell, Change, Operation, Table};
-use rq_sql::{ValueRef, quote_identifier};
+use rq_sql::{ValueRef, frozen::quoting::quote_identifier};
 use rusqlite::Connection;
 
 use super::{

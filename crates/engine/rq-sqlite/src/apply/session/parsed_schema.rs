@@ -171,7 +171,7 @@ fn last_row(connection: &Connection) -> Result<i64, SqliteError> {
 /// it, and the statements that it compiles then would be attributed to the client.
 fn connect(connection: &Connection, names: &[String]) -> Result<(), SqliteError> {
     for name in names {
-        let sql = format!("SELECT 1 FROM {}", rq_sql::quote_identifier(name));
+        let sql = format!("SELECT 1 FROM {}", rq_sql::frozen::quoting::quote_identifier(name));
         match PreparedStatement::internal(connection, &sql) {
             Err(error) if is_failure_of_node(&error) => return Err(error),
             Ok(_) | Err(_) => {}

@@ -112,7 +112,7 @@ impl WriterConnection {
                 .query_row(next, [], |row| Ok((name_at(row, 0)?, name_at(row, 1)?)))
                 .optional()?;
             let Some((kind, name)) = object else { break };
-            let name = rq_sql::quote_identifier(&name);
+            let name = rq_sql::frozen::quoting::quote_identifier(&name);
             self.connection.execute_batch(&format!("DROP {kind} temp.{name}"))?;
         }
         // SQLite's own tables cannot be dropped. They would hide those of the main database from the next request.

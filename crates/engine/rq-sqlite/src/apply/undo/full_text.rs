@@ -2,7 +2,7 @@
 //!
 //! The `_docsize` table shows which documents are indexed. Removing any other document would corrupt the index.
 
-use rq_sql::{Value, ValueRef, quote_identifier};
+use rq_sql::{Value, ValueRef, frozen::quoting::quote_identifier};
 use rq_undo::plan::{ExternalIndex, IndexUpdate, Membership};
 use rusqlite::{Connection, ffi};
 

@@ -12,7 +12,7 @@ mod steps;
 pub(crate) mod trial;
 
 use rq_history::{Definition, Note, NoteKind, row};
-use rq_sql::{ValueRef, quote_identifier};
+use rq_sql::{ValueRef, frozen::quoting::quote_identifier};
 use rq_undo::plan::{TrialResult, UndoEntry};
 use rusqlite::{config::DbConfig, ffi};
 

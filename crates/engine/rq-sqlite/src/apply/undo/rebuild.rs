@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use rq_history::row::{Cell, Change, KeyHash, Operation, Side, Table};
-use rq_sql::{ValueRef, quote_identifier};
+use rq_sql::{ValueRef, frozen::quoting::quote_identifier};
 use rq_undo::plan::{Misfit, TableCopy, TrialResult, UndoEntry};
 use rusqlite::ffi;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use rq_history::WriteId;
-use rq_sql::quote_identifier;
+use rq_sql::frozen::quoting::quote_identifier;
 use rq_undo::plan::{Link, Misfit, ReferenceCheck, Schema};
 use rusqlite::Connection;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, btree_map::Entry};
 
 use rq_history::row::{Cell, Change, Column, Operation, RowKey, Side, Table, is_identical};
-use rq_sql::{ValueRef, quote_identifier};
+use rq_sql::{ValueRef, frozen::quoting::quote_identifier};
 use rq_undo::plan::UndoEntry;
 use rusqlite::ffi;
 

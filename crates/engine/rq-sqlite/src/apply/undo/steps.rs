@@ -2,7 +2,7 @@
 //! that the undo can be undone.
 
 use rq_history::{Note, NoteKind};
-use rq_sql::{ValueRef, quote_identifier};
+use rq_sql::{ValueRef, frozen::quoting::quote_identifier};
 use rq_undo::plan::{Action, Misfit, Step, TrialResult, UndoEntry};
 use rusqlite::ffi;
 

@@ -4,7 +4,7 @@ use rq_history::{
     Definition,
     row::{RowKey, Table},
 };
-use rq_sql::{Value, quote_identifier};
+use rq_sql::{Value, frozen::quoting::quote_identifier};
 use rq_undo::plan::{
     Checks, Database, ForeignKey, Plan, Planner, Schema, Step, TrialResult, UndoEntry,
 };

@@ -1,5 +1,5 @@
-//! Decides how to handle PRAGMAs in entries of rules 1. Remove this file when no version that knows only those rules
-//! can be a member any more.
+//! Decides how to handle PRAGMAs in entries of rules 1. It stays permanently, because a node may have to
+//! replay such entries.
 
 use super::Verdict;
 use crate::statement::pragma::Setting;

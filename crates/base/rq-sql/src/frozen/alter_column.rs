@@ -1,10 +1,10 @@
 //! Parses libSQL's `ALTER TABLE … ALTER COLUMN … TO`, which SQLite does not have.
 //!
-//! Nodes apply log entries with this parser, so a change of its results needs new apply rules.
+//! This file is [frozen](super): a change of its answers can make replicas differ.
 
-use super::cursor::{Cursor, significant_tokens};
-use crate::{
+use super::{
     classify::begins_with,
+    cursor::{Cursor, significant_tokens},
     token::{Token, TokenKind, tokens},
 };
 

@@ -1,6 +1,8 @@
 //! Decides from its tokens whether a statement writes, without a database.
+//!
+//! This file is [frozen](super): a change of its answers can make replicas differ.
 
-use crate::{
+use super::{
     classify::{Kind, first_keyword, kind},
     token::{Token, TokenKind, tokens},
 };

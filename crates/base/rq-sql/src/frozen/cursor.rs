@@ -1,6 +1,8 @@
 //! Reads the tokens of a definition from left to right.
+//!
+//! This file is [frozen](super): a change of its answers can make replicas differ.
 
-use crate::token::{Token, TokenKind, tokens};
+use super::token::{Token, TokenKind, tokens};
 
 pub(crate) fn significant_tokens(sql: &str) -> Vec<Token<'_>> {
     tokens(sql).filter(Token::is_significant).collect()

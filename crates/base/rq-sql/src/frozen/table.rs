@@ -1,10 +1,12 @@
 //! Parses `CREATE TABLE` and `CREATE VIRTUAL TABLE`.
+//!
+//! This file is [frozen](super): a change of its answers can make replicas differ.
 
 use super::{
     cursor::{Cursor, significant_tokens},
+    quoting::quote_text,
     spelling::{default_as_text, display_name, single_line},
 };
-use crate::literal::quote_text;
 
 /// The keywords that begin a table constraint. None can be the unquoted name of a column.
 const TABLE_CONSTRAINTS: &[&str] = &["CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN"];

@@ -6,6 +6,8 @@
 //!
 //! SQLite stops reading at a NUL byte. Here NUL is an illegal token of one byte and what follows
 //! is still cut into tokens; callers that care refuse such text before.
+//!
+//! This file is [frozen](super): a change of its answers can make replicas differ.
 
 /// What a token is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

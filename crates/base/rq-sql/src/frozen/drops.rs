@@ -1,11 +1,37 @@
 //! Finds the orphans that a transaction leaves by dropping a parent table.
 //!
-//! Nodes apply log entries with this code, so a change of its results needs new apply rules.
+//! This file is [frozen](super): a change of its answers can make replicas differ.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::first_statement;
-use crate::{literal::quote_text, quote_identifier, schema::cursor::Cursor};
+use super::{
+    cursor::Cursor,
+    quoting::{quote_identifier, quote_text},
+    token::{Token, TokenKind, tokens},
+};
+
+/// Like [`ENFORCE`](crate::foreign_keys::ENFORCE), but a [`TableRemoval`] runs without enforcement. Outside a session, its
+/// transaction must then pass an [`OrphanCheck`]. The PRAGMA does nothing if enforcement is on already.
+///
+/// SQLite has no such syntax, so a server that cannot keep a drop from cascading rejects it.
+pub const ENFORCE_EXCEPT_DROP: &str = "PRAGMA foreign_keys = ON EXCEPT DROP";
+
+/// The length of the first statement with its semicolon, if that statement is [`ENFORCE_EXCEPT_DROP`].
+pub fn drop_exception_length(sql: &str) -> Option<usize> {
+    let mut tokens = first_statement(sql);
+    for word in ENFORCE_EXCEPT_DROP.split(' ') {
+        tokens.next().filter(|token| token.text.eq_ignore_ascii_case(word))?;
+    }
+    match tokens.next() {
+        Some(token) => (token.kind == TokenKind::Semicolon).then_some(token.start + 1),
+        None => Some(sql.len()),
+    }
+}
+
+/// The significant tokens of a text, from the start of its first statement on.
+pub(crate) fn first_statement(sql: &str) -> impl Iterator<Item = Token<'_>> {
+    tokens(sql).filter(Token::is_significant).skip_while(|token| token.kind == TokenKind::Semicolon)
+}
 
 /// A statement after which a table no longer has its name. Tables are named in lowercase.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,8 +8,10 @@
 //! One automaton, fed byte by byte, serves both uses: cost is linear in the text, whatever the sizes of chunks,
 //! statements and tokens, and the statements do not depend on where chunks end. It must not change the text:
 //! concatenating the statements reproduces it.
+//!
+//! This file is [frozen](super): a change of its answers can make replicas differ.
 
-use crate::token::{is_space, is_space_start, is_word_byte};
+use super::token::{is_space, is_space_start, is_word_byte};
 
 /// A part of a text that holds at most one statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
