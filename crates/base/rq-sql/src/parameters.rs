@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     Parameter, Statement,
+    frozen::unicode::is_letter,
     split::{has_several, statements},
     token::{TokenKind, tokens},
 };
@@ -40,7 +41,7 @@ pub fn parameters(sql: &str) -> Vec<Option<&str>> {
 pub fn without_value(statement: &Statement) -> Option<String> {
     // Positional values leave no gap.
     let names: BTreeSet<_> = statement.parameters.iter().filter_map(name_of).collect();
-    if names.is_empty() || names.iter().any(|name| !name.starts_with(char::is_alphabetic)) {
+    if names.is_empty() || names.iter().any(|name| !name.starts_with(is_letter)) {
         return None;
     }
 

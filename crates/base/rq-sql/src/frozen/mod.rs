@@ -26,3 +26,5 @@ pub mod table;
 
 pub mod messages;
 pub mod quoting;
+pub mod unicode;
+mod unicode_tables;

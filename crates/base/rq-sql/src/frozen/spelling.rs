@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use super::{
     quoting::quote_identifier,
     token::{Token, is_word_byte, tokens},
+    unicode::is_letter,
 };
 
 /// The string that a token after `DEFAULT` denotes. SQLite reads a name there as a string.
@@ -30,7 +31,7 @@ pub fn single_line(sql: &str) -> String {
 
 /// A name for people, in quotes unless the name is one word.
 pub(crate) fn display_name(name: &str) -> String {
-    let is_word = name.starts_with(|first: char| first.is_alphabetic() || first == '_')
+    let is_word = name.starts_with(|first: char| is_letter(first) || first == '_')
         && name.bytes().all(is_word_byte);
     if is_word { name.to_owned() } else { quote_identifier(name) }
 }

@@ -19,6 +19,7 @@ use rq_sql::frozen::{
     split::statements,
     table::TableDefinition,
     token::tokens,
+    unicode::{QuotedName, is_letter},
 };
 
 /// One text on each line. A further sample needs digests of its own, from the last release.
@@ -158,4 +159,14 @@ fn messages_are_frozen() {
         let space = SpaceExceeded { node: "n", free: 10_000_000, budget: 9_999_999 };
         format!("{:?} {} {space}", matchers.map(|matches| matches(text)), StepsExceeded(5))
     });
+}
+
+/// These digests are those of `char::is_alphabetic` and of `{:?}` in Rust 1.100, which built 0.12.0.
+#[test]
+fn the_classes_of_characters_are_frozen() {
+    let letters = ('\0'..=char::MAX).map(|character| is_letter(character).to_string());
+    assert_eq!(digest(letters), "8a16480105e6e17f");
+
+    let names = ('\0'..=char::MAX).map(|character| format!("{character}a{character}"));
+    assert_eq!(digest(names.map(|name| QuotedName(&name).to_string())), "e8f189b4f107ddf5");
 }

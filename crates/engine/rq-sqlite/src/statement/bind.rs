@@ -4,7 +4,10 @@
 //! front as it has slots; named items of the whole list are visible to all. Reads and writes share this code, so that a
 //! statement means the same on both paths. It never looks at values.
 
-use rq_sql::{ErrorKind, Origin, Parameter, SqlError};
+use rq_sql::{
+    ErrorKind, Origin, Parameter, SqlError,
+    frozen::unicode::{QuotedName, is_letter},
+};
 
 use crate::statement::prepared::PreparedStatement;
 
@@ -27,9 +30,9 @@ impl<'a> Arguments<'a> {
     pub(crate) fn new(parameters: &'a [Parameter], origin: Origin) -> Result<Self, SqlError> {
         for parameter in parameters {
             if let Some(name) = parameter.name.as_deref()
-                && name.chars().next().is_some_and(|first| !first.is_alphabetic())
+                && name.chars().next().is_some_and(|first| !is_letter(first))
             {
-                let message = format!("name {name:?} does not begin with a letter");
+                let message = format!("name {} does not begin with a letter", QuotedName(name));
                 return Err(SqlError { kind: ErrorKind::Parameters, message, origin });
             }
         }
