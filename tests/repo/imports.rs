@@ -16,8 +16,7 @@ pub(crate) type Imports = BTreeSet<(ItemPath, ItemPath)>;
 ///
 /// A re-export is not an import: using a re-exported item counts as importing the module that defines it.
 pub(crate) fn between_files(src: &Path) -> Imports {
-    let mut modules = BTreeMap::new();
-    read_modules(src, &[], &mut modules);
+    let mut modules = modules(src);
     let mut exports = BTreeMap::new();
     for (module, code) in &mut modules {
         for path in take_exports(code) {
@@ -71,6 +70,13 @@ pub(crate) fn in_cycles(mut imports: Imports) -> Vec<String> {
     imports.iter().map(|(from, to)| format!("{} -> {}", from.join("::"), to.join("::"))).collect()
 }
 
+/// Returns the code of each module under `src`, without its tests and comments.
+pub(crate) fn modules(src: &Path) -> BTreeMap<ItemPath, String> {
+    let mut modules = BTreeMap::new();
+    read_modules(src, &[], &mut modules);
+    modules
+}
+
 fn read_modules(directory: &Path, parent: &[String], modules: &mut BTreeMap<ItemPath, String>) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
@@ -105,7 +111,7 @@ fn take_exports(code: &mut String) -> Vec<ItemPath> {
 }
 
 /// Returns every path of at least two segments in `code`.
-fn qualified_paths(code: &str) -> impl Iterator<Item = ItemPath> {
+pub(crate) fn qualified_paths(code: &str) -> impl Iterator<Item = ItemPath> {
     let starts = code.match_indices("::").filter_map(|(end, _)| {
         let before = code[..end].trim_end_matches(is_identifier);
         (before.len() < end && !before.ends_with(':')).then_some(before.len())

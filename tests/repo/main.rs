@@ -7,6 +7,7 @@ mod deadline;
 mod default_signals;
 
 mod features;
+mod frozen;
 mod fuzz;
 mod generated;
 mod imports;
