@@ -1,4 +1,4 @@
-//! Creates and replaces configuration files atomically.
+//! Creates and replaces small local files atomically, and reports the errors of files.
 
 use std::{
     fs::{self, Permissions},
@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use rq_blob::AtomicFile;
+use rq_blob::{AtomicFile, timeout::bounded};
 use rq_terminal::failure::{Exit, Failure};
 
 /// The mode of keys, passwords and users files.
@@ -51,6 +51,27 @@ pub fn replace(path: &Path, text: &str) -> Result<(), Failure> {
         file.commit()
     };
     write().map_err(|error| failed("replace", path, &error))
+}
+
+/// Atomically replaces a small local file, giving it these permissions.
+///
+/// # Errors
+/// The file cannot be written.
+pub(crate) fn replace_with_mode(path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
+    let content = content.to_owned();
+    let written = bounded(path, move |path| {
+        let file = AtomicFile::with_content(path, &content)?;
+        if let Ok(old) = path.metadata() {
+            // In a sticky directory, only the owner can replace the file, so root must not take it
+            // over. For other users, this fails.
+            drop(fchown(file.as_file(), Some(old.uid()), Some(old.gid())));
+        }
+        file.as_file().set_permissions(Permissions::from_mode(mode))?;
+        file.commit()
+    });
+    written.map_err(|error| {
+        Failure::new(Exit::Failed, format!("{} cannot be written: {error}", path.display()))
+    })
 }
 
 /// Writes a temporary file next to `path`.

@@ -17,6 +17,7 @@
 //! - [`cli`]: the argument types.
 
 pub mod backup;
+mod blocking;
 pub mod cli;
 pub mod cluster;
 pub mod commands;

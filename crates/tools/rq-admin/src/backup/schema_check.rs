@@ -15,7 +15,8 @@ use rq_terminal::{
     terminal::warn,
 };
 
-use super::{input::BackupInput, scratch_file::ScratchFile, spool::in_thread};
+use super::{input::BackupInput, scratch_file::ScratchFile};
+use crate::blocking::in_thread;
 
 /// A stream is spooled in chunks of this size, which is a multiple of every page size.
 const CHUNK_BYTES: u64 = 1 << 20;

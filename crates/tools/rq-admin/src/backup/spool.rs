@@ -3,20 +3,15 @@
 use std::{
     fs::File,
     io::{self, Read, Seek as _},
-    thread,
 };
 
 use rq_blob::{codec::Compression, timeout::while_responsive};
-use rq_terminal::{
-    failure::{Exit, Failure},
-    progress::ProgressMode,
-    terminal::StandardInput,
-};
-use tokio::sync::oneshot;
+use rq_terminal::{failure::Failure, progress::ProgressMode, terminal::StandardInput};
 
 use crate::{
     Location,
     backup::{catalog::unreadable, cloud, input::download},
+    blocking::in_thread,
 };
 
 /// Opens a file, standard input for `-`, or a cloud object. Anything but a plain file is first decompressed into a
@@ -62,21 +57,4 @@ fn decompressed(mut stream: impl Read + Send + 'static) -> io::Result<File> {
     io::copy(&mut Compression::detect(&head).reader(whole)?, &mut file)?;
     file.rewind()?;
     Ok(file)
-}
-
-/// Runs blocking work on its own thread, so that Ctrl-C is still handled. The work gets a function that says whether
-/// its result is still wanted.
-///
-/// # Errors
-/// The thread panicked.
-pub(crate) async fn in_thread<T: Send + 'static>(
-    work: impl FnOnce(&dyn Fn() -> bool) -> T + Send + 'static,
-) -> Result<T, Failure> {
-    let (sender, receiver) = oneshot::channel();
-    thread::spawn(move || {
-        let done = work(&|| !sender.is_closed());
-        // The receiver is gone after an interruption.
-        drop(sender.send(done));
-    });
-    receiver.await.map_err(|_| Failure::new(Exit::Failed, "the file could not be read completely"))
 }

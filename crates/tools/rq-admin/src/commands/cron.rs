@@ -13,6 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use jiff::Timestamp;
 use rq_blob::timeout::bounded;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -21,12 +22,7 @@ use rq_terminal::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::{
-    Context,
-    backup::{catalog, spool::in_thread},
-    cli::CronOptions,
-    store_timeout,
-};
+use crate::{Context, blocking::in_thread, cli::CronOptions, files, store_timeout};
 
 /// How a job appears in metrics and messages.
 pub(crate) struct Job<'a> {
@@ -201,7 +197,7 @@ impl Job<'_> {
         let series = |name: &str| format!("{prefix}_{name}{{{label}=\"{escaped}\"}} ");
         let mut values = vec![
             Some(u8::from(output.is_some()).to_string()),
-            Some(catalog::now().as_second().to_string()),
+            Some(Timestamp::now().as_second().to_string()),
             Some(format!("{:.3}", duration.as_secs_f64())),
         ];
         if let Some(output) = output {
@@ -221,7 +217,7 @@ impl Job<'_> {
             text += &format!("{}{value}\n", series(name));
         }
         // World-readable: the collector runs as another user.
-        catalog::replace(file, text.as_bytes(), 0o644)
+        files::replace_with_mode(file, text.as_bytes(), files::PUBLIC)
     }
 }
 

@@ -1,10 +1,8 @@
 //! Adapts [`rq_blob`] to the command line: takes paths or URLs, and reports errors with exit codes.
 
 use std::{
-    fmt,
-    fs::{self, Permissions},
+    fmt, fs,
     io::{self, ErrorKind},
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown},
     path::Path,
     time::SystemTime,
 };
@@ -12,7 +10,7 @@ use std::{
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
 use rq_backup::DirectoryEntry;
-use rq_blob::{AtomicFile, Blob, BlobStore, Error, UnknownData, timeout::bounded};
+use rq_blob::{Blob, BlobStore, Error, UnknownData, timeout::bounded};
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{Location, backup::cloud, store_timeout};
@@ -136,27 +134,6 @@ impl fmt::Display for File {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
-}
-
-/// Atomically replaces a small local file, giving it these permissions.
-///
-/// # Errors
-/// The file cannot be written.
-pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
-    let content = content.to_owned();
-    let written = bounded(path, move |path| {
-        let file = AtomicFile::with_content(path, &content)?;
-        if let Ok(old) = path.metadata() {
-            // In a sticky directory, only the owner can replace the file, so root must not take it
-            // over. For other users, this fails.
-            drop(fchown(file.as_file(), Some(old.uid()), Some(old.gid())));
-        }
-        file.as_file().set_permissions(Permissions::from_mode(mode))?;
-        file.commit()
-    });
-    written.map_err(|error| {
-        Failure::new(Exit::Failed, format!("{} cannot be written: {error}", path.display()))
-    })
 }
 
 /// A local directory or a prefix in a bucket.

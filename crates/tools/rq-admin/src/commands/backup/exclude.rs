@@ -16,11 +16,13 @@ use rq_terminal::{
     status_line::Phase,
 };
 
-use crate::backup::{
-    catalog::{Compression, Exclusions},
-    inspector::{Digest, Inspector, Kind},
-    integrity::{scratch, scratch_error},
-    spool::in_thread,
+use crate::{
+    backup::{
+        catalog::{Compression, Exclusions},
+        inspector::{Digest, Inspector, Kind},
+        integrity::{scratch, scratch_error},
+    },
+    blocking::in_thread,
 };
 
 const CHUNK_BYTES: u64 = 256 << 10;

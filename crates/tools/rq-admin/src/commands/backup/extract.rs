@@ -22,8 +22,8 @@ use crate::{
         inspector::Kind,
         integrity::{scratch, write_database},
         output::BackupOutput,
-        spool::in_thread,
     },
+    blocking::in_thread,
     cli::{BackupCreate, BackupFileFormat},
 };
 

@@ -21,6 +21,7 @@ mod steps;
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use rq_sql::batch::BatchStatement;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -33,7 +34,6 @@ use self::{job::Job, plan::Plan, recorded::RecordedJob};
 use crate::commands::paced::{connection::Connection, pace::Retries};
 use crate::{
     Context,
-    backup::catalog,
     cli::Batch,
     cluster::wait_for_long_write,
     commands::cron::{self, JobOutput},
@@ -90,7 +90,7 @@ async fn plan_and_run(context: &Context, args: &Batch, sql: &str) -> Result<JobO
     let (rows, complete) =
         (job.rows.to_string(), u8::from(job.position.range.is_none()).to_string());
     Ok(JobOutput {
-        gauges: vec![catalog::now().as_second().to_string(), rows.clone(), complete.clone()],
+        gauges: vec![Timestamp::now().as_second().to_string(), rows.clone(), complete.clone()],
         environment: vec![("RQ_ROWS", rows.into()), ("RQ_COMPLETE", complete.into())],
     })
 }

@@ -20,9 +20,8 @@ use serde_json::json;
 use super::{report, rows};
 use crate::{
     Context, Location,
-    backup::{
-        catalog::unreadable, integrity::scratch, leftovers::ScratchDirectory, spool::in_thread,
-    },
+    backup::{catalog::unreadable, integrity::scratch, leftovers::ScratchDirectory},
+    blocking::in_thread,
     cli::{Diff, RecoveryTarget},
     commands::{
         archive::store::location,

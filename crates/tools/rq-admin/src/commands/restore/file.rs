@@ -15,8 +15,8 @@ use crate::{
     backup::{
         input::BackupInput,
         integrity::{check_integrity, write_database},
-        spool::in_thread,
     },
+    blocking::in_thread,
 };
 
 /// Checks that `to` names a local file that does not exist, or is empty.

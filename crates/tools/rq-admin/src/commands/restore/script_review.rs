@@ -17,8 +17,8 @@ use crate::{
         catalog::unreadable,
         input::{BackupInput, Coverage},
         integrity::scratch_error,
-        spool::in_thread,
     },
+    blocking::in_thread,
     foreign_keys,
 };
 

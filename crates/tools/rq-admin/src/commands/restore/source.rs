@@ -16,8 +16,8 @@ use crate::{
         input::BackupInput,
         integrity::{scratch, write_database},
         leftovers::ScratchDirectory,
-        spool::in_thread,
     },
+    blocking::in_thread,
     cli::{RecoveryTarget, RestoreFrom},
     commands::archive::{
         restore::{self, ChosenPoint},

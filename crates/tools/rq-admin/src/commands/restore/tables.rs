@@ -33,11 +33,8 @@ use super::{
     undo::{UndoPlan, with_undo},
 };
 use crate::{
-    Context,
-    backup::{leftovers::ScratchDirectory, spool::in_thread},
-    cli::RestoreFrom,
-    cluster::survey,
-    counted,
+    Context, backup::leftovers::ScratchDirectory, blocking::in_thread, cli::RestoreFrom,
+    cluster::survey, counted,
 };
 
 /// A source as a local file, and what is to be restored from it.

@@ -53,7 +53,9 @@ use self::{
 };
 pub use self::{date_keys::DateKey, plan::Plan};
 use super::restore::replication::wait_for_replication;
-use crate::{Context, Location, backup::spool, cli, foreign_keys::begin_review};
+use crate::{
+    Context, Location, backup::spool, blocking::in_thread, cli, foreign_keys::begin_review,
+};
 
 /// How many bytes are read to detect a file's format.
 const HEAD_BYTES: u64 = 64 << 10;
@@ -161,7 +163,7 @@ pub async fn plan(
     if is_previewed(context, &checked, rows)? {
         return Ok(None);
     }
-    spool::in_thread(move |_| Plan::new(&job, &file, &checked).map(Some)).await?
+    in_thread(move |_| Plan::new(&job, &file, &checked).map(Some)).await?
 }
 
 /// Prints the preview of a dry run, and returns whether it is one. Otherwise checks that a missing table may be created.
@@ -197,7 +199,7 @@ async fn prepare(
     let keys = schema.next().map(|found| Keys::new(&table, found));
     let (is_quiet, progress) = (context.global.quiet, context.progress());
     let (path, mut rows, pragmas) = (path.clone(), rows.clone(), context.pragmas.clone());
-    let checked = spool::in_thread(move |is_wanted| {
+    let checked = in_thread(move |is_wanted| {
         let form = form(&path, &mut file, &rows, &table).map_err(|wrong| failure(&name, &wrong))?;
         if rows.leading_lines.is_some() {
             if form.format == rq_rows::Format::Ndjson {

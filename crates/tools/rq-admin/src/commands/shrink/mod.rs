@@ -9,6 +9,7 @@ mod report;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jiff::Timestamp;
 use rq_api::shrink::{Phase, ShrinkRequest, ShrinkResponse};
 use rq_terminal::{
     failure::Failure,
@@ -19,7 +20,6 @@ use rq_terminal::{
 use self::job::Job;
 use crate::{
     Context,
-    backup::catalog,
     cli::Shrink,
     cluster::wait_for_long_write,
     commands::{
@@ -78,7 +78,7 @@ async fn plan_and_run(context: &Context, args: &Shrink) -> Result<JobOutput, Fai
     Box::pin(report::conclude(&job, result)).await?;
     let (returned, size) = (job.returned_bytes().to_string(), job.last.database_bytes.to_string());
     let complete = u8::from(job.is_complete()).to_string();
-    let now = catalog::now().as_second().to_string();
+    let now = Timestamp::now().as_second().to_string();
     Ok(JobOutput {
         gauges: vec![now, returned.clone(), size, complete.clone()],
         environment: vec![("RQ_RETURNED_BYTES", returned.into()), ("RQ_COMPLETE", complete.into())],

@@ -28,10 +28,7 @@ use self::{
 };
 use super::store::{blocking, location, open_at};
 use crate::{
-    Context,
-    backup::{encryptor::chosen_recipients, spool::in_thread},
-    cli::ArchiveWatch,
-    counted,
+    Context, backup::encryptor::chosen_recipients, blocking::in_thread, cli::ArchiveWatch, counted,
     location::refuse_scp_syntax,
 };
 

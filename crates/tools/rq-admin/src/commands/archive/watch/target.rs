@@ -13,10 +13,8 @@ use rq_terminal::failure::{Exit, Failure};
 
 use super::stale::warn_of_supersession;
 use crate::{
-    backup::{
-        catalog::{is_directory, unreadable},
-        spool::in_thread,
-    },
+    backup::catalog::{is_directory, unreadable},
+    blocking::in_thread,
     cli::{ArchiveWatch, StaleAction},
     commands::archive::{
         store::{blocking, find_catalog},

@@ -27,9 +27,9 @@ use crate::{
         input::BackupInput,
         inspector::Kind,
         integrity::scratch_error,
-        spool::in_thread,
         temporary_node::{TemporaryNode, find_program},
     },
+    blocking::in_thread,
     cli::Rehearse,
 };
 

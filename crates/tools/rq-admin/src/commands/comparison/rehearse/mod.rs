@@ -36,9 +36,9 @@ use crate::{
     Context,
     backup::{
         integrity::scratch,
-        spool::in_thread,
         temporary_node::{TemporaryNode, find_rqd},
     },
+    blocking::in_thread,
     cli::Rehearse,
     commands::restore::fetch::fetch_database,
 };

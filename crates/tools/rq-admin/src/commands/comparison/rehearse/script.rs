@@ -24,8 +24,8 @@ use crate::{
         input::BackupInput,
         integrity::{scratch, scratch_error},
         leftovers::ScratchDirectory,
-        spool::in_thread,
     },
+    blocking::in_thread,
     commands::restore::{replace::send_script, script_review},
     foreign_keys,
 };

@@ -12,8 +12,7 @@ use super::{
     script::SavedScript,
 };
 use crate::{
-    Context,
-    backup::{spool::in_thread, temporary_node::TemporaryNode},
+    Context, backup::temporary_node::TemporaryNode, blocking::in_thread,
     commands::comparison::report,
 };
 
