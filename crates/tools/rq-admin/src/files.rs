@@ -1,6 +1,7 @@
 //! Creates and replaces small local files atomically, and reports the errors of files.
 
 use std::{
+    fmt,
     fs::{self, Permissions},
     io,
     os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown},
@@ -19,6 +20,16 @@ pub const PUBLIC: u32 = 0o644;
 pub fn failed(action: &str, path: &Path, error: &io::Error) -> Failure {
     let exit = if error.kind() == io::ErrorKind::NotFound { Exit::NotFound } else { Exit::Failed };
     Failure::new(exit, format!("cannot {action} {}: {error}", path.display()))
+}
+
+/// Reports that a file or directory named by the user cannot be read.
+pub(crate) fn unreadable(name: impl fmt::Display, error: &io::Error) -> Failure {
+    let exit = match error.kind() {
+        io::ErrorKind::NotFound => Exit::NotFound,
+        io::ErrorKind::NotADirectory | io::ErrorKind::IsADirectory => Exit::Usage,
+        _ => Exit::Failed,
+    };
+    Failure::new(exit, format!("{name}: {error}"))
 }
 
 /// Fails if something exists at `path`. `advice` says what to do instead.

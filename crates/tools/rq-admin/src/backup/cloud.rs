@@ -1,9 +1,16 @@
-//! Opens cloud URLs, and maps the errors of object stores to exit codes.
+//! Opens and downloads cloud URLs, and maps the errors of object stores to exit codes.
 
-use std::fmt;
+use std::{
+    fmt,
+    fs::File,
+    io::{self, Seek as _},
+};
 
 use rq_blob::{Blob, BlobStore, Error, OpenError, split_query};
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    progress::{Progress, ProgressMode, WithProgress},
+};
 
 use crate::Location;
 
@@ -29,6 +36,23 @@ fn open<T>(
 ) -> Result<Option<T>, Failure> {
     let Location::Url(url) = location else { return Ok(None) };
     from_url(url).transpose().map_err(|error| invalid(url, &error))
+}
+
+/// Downloads an object into an anonymous temporary file.
+///
+/// # Errors
+/// The object cannot be read, or there is no space for it.
+pub(crate) async fn download(bucket: &Blob, shown: ProgressMode) -> Result<File, Failure> {
+    let unwritable = |error: io::Error| {
+        Failure::new(Exit::Failed, format!("cannot download {bucket} to a temporary file: {error}"))
+    };
+    let mut file = tempfile::tempfile().map_err(unwritable)?;
+    let info = bucket.info().await.map_err(|error| failure(bucket, &error))?;
+    let progress = Progress::begin("fetching", Some(info.bytes), shown);
+    let fetched = bucket.download(&mut WithProgress { inner: &file, progress }).await;
+    fetched.map_err(|error| failure(bucket, &error))?;
+    file.rewind().map_err(unwritable)?;
+    Ok(file)
 }
 
 /// Reports that a store cannot be opened.

@@ -10,7 +10,6 @@ use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_backup::{SCHEMA_PROBE_BYTES, SQLITE_MAGIC, SourceError, SourceFile, copy_advice};
 use rq_blob::{
-    Blob,
     codec::{self, Digest},
     encryption::{DecryptError, Identities, is_encrypted},
     timeout::{bounded, bounded_reader, while_responsive},
@@ -24,14 +23,17 @@ use rq_terminal::{
     terminal::StandardInput,
 };
 
-use crate::backup::{
-    catalog::{self, BackupFile},
-    cloud,
-    inspector::{Kind, check_header, has_trailing_bytes},
-    leftovers::ScratchDirectory,
-    wal_copy,
-};
 use crate::{Context, Location};
+use crate::{
+    backup::{
+        catalog::{self, BackupFile},
+        cloud,
+        inspector::{Kind, check_header, has_trailing_bytes},
+        leftovers::ScratchDirectory,
+        wal_copy,
+    },
+    files,
+};
 
 /// The decrypted and decompressed input to send.
 pub(crate) struct BackupInput {
@@ -105,7 +107,7 @@ impl BackupInput {
             Some(bucket) => {
                 // A wrong path of a key must not show only after a long download.
                 context.identities()?;
-                Some(download(&bucket, path, shown).await?)
+                Some(cloud::download(&bucket, shown).await?)
             }
             None => None,
         };
@@ -136,7 +138,7 @@ impl BackupInput {
         identities: impl FnOnce() -> Result<Identities, Failure>,
     ) -> Result<Self, Failure> {
         let name = location.input_name();
-        let unreadable = |error: io::Error| catalog::unreadable(&name, &error);
+        let unreadable = |error: io::Error| files::unreadable(&name, &error);
         let (mut database, mut recovered) = (None, None);
         let redirected = if location.is_stream() { wal_copy::redirected_database() } else { None };
         let is_stream = location.is_stream() && redirected.is_none();
@@ -255,7 +257,7 @@ fn open_file(
         .map_or_else(|| SourceFile::open(path), |file| Ok(SourceFile::downloaded(file)?))
     {
         Ok(file) => Ok((file, None)),
-        Err(SourceError::Unreadable(error)) => Err(catalog::unreadable(path.display(), &error)),
+        Err(SourceError::Unreadable(error)) => Err(files::unreadable(path.display(), &error)),
         Err(SourceError::Incomplete(message)) => Err(Failure::new(Exit::Refused, message)),
         Err(SourceError::HasWal(message)) => {
             wal_copy::open(path, &message).map(|(file, directory)| (file, Some(directory)))
@@ -270,24 +272,6 @@ pub(crate) fn key_failure(name: &impl std::fmt::Display, error: &DecryptError) -
         if is_unsupported { Exit::Usage } else { Exit::Unauthorized },
         format!("{name}: {error}"),
     )
-}
-
-/// Downloads an object into an anonymous temporary file.
-pub(crate) async fn download(
-    bucket: &Blob,
-    path: &Location,
-    shown: ProgressMode,
-) -> Result<File, Failure> {
-    let unwritable = |error: io::Error| {
-        Failure::new(Exit::Failed, format!("cannot download {bucket} to a temporary file: {error}"))
-    };
-    let mut file = tempfile::tempfile().map_err(unwritable)?;
-    let (length, _) = catalog::File::of(path)?.stat().await?;
-    let progress = Progress::begin("fetching", Some(length), shown);
-    let fetched = bucket.download(&mut WithProgress { inner: &file, progress }).await;
-    fetched.map_err(|error| cloud::failure(bucket, &error))?;
-    file.rewind().map_err(unwritable)?;
-    Ok(file)
 }
 
 /// Checks a backup against its manifest, if it has one, and returns its metadata.

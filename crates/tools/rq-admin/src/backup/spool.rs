@@ -8,11 +8,7 @@ use std::{
 use rq_blob::{codec::Compression, timeout::while_responsive};
 use rq_terminal::{failure::Failure, progress::ProgressMode, terminal::StandardInput};
 
-use crate::{
-    Location,
-    backup::{catalog::unreadable, cloud, input::download},
-    blocking::in_thread,
-};
+use crate::{Location, backup::cloud, blocking::in_thread, files::unreadable};
 
 /// Opens a file, standard input for `-`, or a cloud object. Anything but a plain file is first decompressed into a
 /// temporary file.
@@ -22,7 +18,7 @@ use crate::{
 pub(crate) async fn open(location: &Location, shown: ProgressMode) -> Result<File, Failure> {
     let name = location.input_name();
     let downloaded = match cloud::bucket(location)? {
-        Some(bucket) => Some(download(&bucket, location, shown).await?),
+        Some(bucket) => Some(cloud::download(&bucket, shown).await?),
         None => None,
     };
     let location = location.clone();

@@ -39,7 +39,7 @@ pub(crate) use self::{
     neighbors::{refuse_ignored_wal, warn_about_files_after_point, warn_about_later_files},
     newest::{admit, check_cold, hidden_by},
     preservation::preserve_replaced,
-    storage::{Directory, File, is_directory, may_be_archive, unreadable},
+    storage::{Directory, File, is_directory, may_be_archive},
     time::{age, name_by_time, time_in_name, whole_seconds},
 };
 use crate::{Location, store_timeout};

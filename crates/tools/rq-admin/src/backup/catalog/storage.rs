@@ -1,11 +1,6 @@
 //! Adapts [`rq_blob`] to the command line: takes paths or URLs, and reports errors with exit codes.
 
-use std::{
-    fmt, fs,
-    io::{self, ErrorKind},
-    path::Path,
-    time::SystemTime,
-};
+use std::{fmt, fs, io::ErrorKind, path::Path, time::SystemTime};
 
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
@@ -13,7 +8,7 @@ use rq_backup::DirectoryEntry;
 use rq_blob::{Blob, BlobStore, Error, UnknownData, timeout::bounded};
 use rq_terminal::failure::{Exit, Failure};
 
-use crate::{Location, backup::cloud, store_timeout};
+use crate::{Location, backup::cloud, files::unreadable, store_timeout};
 
 /// The maximum that is read of a manifest or another small file.
 const SMALL_BYTES_MAX: usize = 1 << 20;
@@ -221,14 +216,4 @@ pub(super) fn read_failure(location: &impl fmt::Display, error: &Error) -> Failu
         Error::NotAFile(_) => Failure::new(Exit::Usage, error.to_string()),
         _ => cloud::failure(location, error),
     }
-}
-
-/// Reports that a file or directory named by the user cannot be read.
-pub(crate) fn unreadable(name: impl fmt::Display, error: &io::Error) -> Failure {
-    let exit = match error.kind() {
-        ErrorKind::NotFound => Exit::NotFound,
-        ErrorKind::NotADirectory | ErrorKind::IsADirectory => Exit::Usage,
-        _ => Exit::Failed,
-    };
-    Failure::new(exit, format!("{name}: {error}"))
 }

@@ -30,6 +30,7 @@ use crate::{
         leftovers::ScratchDirectory,
     },
     commands::restore::file,
+    files,
 };
 
 /// The restore point to use, with its archive.
@@ -296,6 +297,6 @@ impl ChosenPoint {
 
 /// Opens a restored file that is about to be unlinked.
 fn open_temporary(path: &Path) -> Result<BackupInput, Failure> {
-    let file = fs::File::open(path).map_err(|error| catalog::unreadable(path.display(), &error))?;
+    let file = fs::File::open(path).map_err(|error| files::unreadable(path.display(), &error))?;
     BackupInput::examine(&path.into(), Some(file), || Ok(Identities::default()))
 }

@@ -25,6 +25,7 @@ use crate::{
     },
     blocking::in_thread,
     cli::{BackupCreate, BackupFileFormat},
+    files,
 };
 
 /// How much of a dump is searched for the heading of an extract.
@@ -79,7 +80,7 @@ fn check(
     tables: &[String],
 ) -> Result<(), Failure> {
     let invalid = |reason: String| Failure::new(Exit::Invalid, format!("{NAME} {reason}"));
-    let unreadable = |error| catalog::unreadable(NAME, &error);
+    let unreadable = |error| files::unreadable(NAME, &error);
     let file = File::open(dump).map_err(unreadable)?;
     let (mut rest, _) = codec::decode(file, identities).map_err(unreadable)?;
     let mut head = Vec::new();

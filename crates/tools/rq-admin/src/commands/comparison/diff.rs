@@ -20,13 +20,14 @@ use serde_json::json;
 use super::{report, rows};
 use crate::{
     Context, Location,
-    backup::{catalog::unreadable, integrity::scratch, leftovers::ScratchDirectory},
+    backup::{integrity::scratch, leftovers::ScratchDirectory},
     blocking::in_thread,
     cli::{Diff, RecoveryTarget},
     commands::{
         archive::store::location,
         restore::{fetch::fetch_database, source::RestoreSource},
     },
+    files::unreadable,
 };
 
 /// The word that names the cluster as a side.

@@ -13,11 +13,9 @@ use rq_terminal::{
 use super::{objects::definitions_of_cluster, source::RestoreSource};
 use crate::{
     Context,
-    backup::{
-        catalog::unreadable,
-        input::{BackupInput, Coverage},
-    },
+    backup::input::{BackupInput, Coverage},
     command_line,
+    files::unreadable,
 };
 
 /// Runs a dump on a temporary file, and returns that file under the dump's name.

@@ -14,11 +14,11 @@ use super::up_section::without_down_sections;
 use crate::{
     Context, Location,
     backup::{
-        catalog::unreadable,
         input::{BackupInput, Coverage},
         integrity::scratch_error,
     },
     blocking::in_thread,
+    files::unreadable,
     foreign_keys,
 };
 

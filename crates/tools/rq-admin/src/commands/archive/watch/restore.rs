@@ -24,6 +24,7 @@ use crate::{
         tree::ArchiveTree,
         tree_restore::{RestoreAction, apply, is_missing},
     },
+    files,
 };
 
 /// Restores the missing databases, except those that were deleted on purpose. Returns the origins of
@@ -51,7 +52,7 @@ pub(super) async fn restore_missing(
         tree.names.retain(|name| is_selected(name));
     }
     for path in tree.names.iter().map(|name| options.path_of(name)) {
-        path.try_exists().map_err(|error| catalog::unreadable(path.display(), &error))?;
+        path.try_exists().map_err(|error| files::unreadable(path.display(), &error))?;
     }
     let archived = tree.names.len();
     tree.names.retain(|name| is_missing(&options.path_of(name)));
@@ -64,7 +65,7 @@ pub(super) async fn restore_missing(
         if !runs_application {
             require_own_directory(&path)?;
         }
-        set_journals_aside(&path).map_err(|error| catalog::unreadable(path.display(), &error))?;
+        set_journals_aside(&path).map_err(|error| files::unreadable(path.display(), &error))?;
     }
     let action = RestoreAction::WriteForApplication(options.path.clone());
     for (name, point) in apply(&tree, None, action).await? {

@@ -15,10 +15,8 @@ use rq_terminal::{
 
 use super::restore::unused_name;
 use crate::{
-    backup::catalog::{unreadable, whole_seconds},
-    cli::StaleAction,
-    command_line,
-    commands::archive::tree::ArchiveTree,
+    backup::catalog::whole_seconds, cli::StaleAction, command_line,
+    commands::archive::tree::ArchiveTree, files::unreadable,
 };
 
 /// Compares the databases with their archives. Returns the origins of those that stay in place.

@@ -13,13 +13,14 @@ use rq_terminal::failure::{Exit, Failure};
 
 use super::stale::warn_of_supersession;
 use crate::{
-    backup::catalog::{is_directory, unreadable},
+    backup::catalog::is_directory,
     blocking::in_thread,
     cli::{ArchiveWatch, StaleAction},
     commands::archive::{
         store::{blocking, find_catalog},
         tree_restore::is_missing,
     },
+    files::unreadable,
 };
 
 /// The most data to buffer on disk for a database while the store is unavailable.

@@ -23,7 +23,6 @@ use super::{
 use crate::{
     Context,
     backup::{
-        catalog::unreadable,
         input::BackupInput,
         inspector::Kind,
         integrity::scratch_error,
@@ -31,6 +30,7 @@ use crate::{
     },
     blocking::in_thread,
     cli::Rehearse,
+    files::unreadable,
 };
 
 pub(super) enum Migration {

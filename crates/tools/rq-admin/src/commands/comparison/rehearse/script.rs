@@ -20,13 +20,13 @@ use serde_json::{Value, json};
 use crate::{
     Context,
     backup::{
-        catalog::unreadable,
         input::BackupInput,
         integrity::{scratch, scratch_error},
         leftovers::ScratchDirectory,
     },
     blocking::in_thread,
     commands::restore::{replace::send_script, script_review},
+    files::unreadable,
     foreign_keys,
 };
 

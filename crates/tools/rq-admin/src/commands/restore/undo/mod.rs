@@ -25,7 +25,7 @@ use self::{
 };
 use crate::{
     Context, Location,
-    backup::{catalog, encryptor::undo_recipients},
+    backup::encryptor::undo_recipients,
     cli::ArchiveUrl,
     cluster::{Cluster, MemberStatus, wait_for_long_write},
     commands::{
@@ -35,6 +35,7 @@ use crate::{
         },
         backup::{save_tables, save_unchecked},
     },
+    files,
 };
 
 /// How long the archive may take to catch up, before a backup is taken instead.
@@ -383,9 +384,7 @@ impl UndoPlan {
             .directory
             .as_ref()
             .map_err(|problem| Failure::new(Exit::Failed, problem.reason.clone()))?;
-        directory
-            .create()
-            .map_err(|error| catalog::unreadable(directory.path.display(), &error))?;
+        directory.create().map_err(|error| files::unreadable(directory.path.display(), &error))?;
         if self.saves_only_tables {
             match Box::pin(keep_tables(context, client, directory, tables)).await {
                 Ok(path) => return Ok(SavedPlace::Backup(path)),
