@@ -107,6 +107,14 @@ impl Location {
         text.rsplit('/').next().unwrap_or_default()
     }
 
+    /// The file name without a compression suffix.
+    pub(crate) fn uncompressed_name(&self) -> PathBuf {
+        let name = PathBuf::from(self.file_name());
+        let is_compressed =
+            name.extension().is_some_and(|ending| ending == "gz" || ending == "zst");
+        if is_compressed { name.with_extension("") } else { name }
+    }
+
     /// The directory or prefix that contains a file, with a final `/`.
     pub(crate) fn parent(&self) -> Self {
         match self {

@@ -1,4 +1,4 @@
-//! Arguments of the `backup` and `restore` commands.
+//! Arguments of the `backup`, `restore` and `boot` commands.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -301,4 +301,16 @@ fn rate(text: &str) -> Result<u64, &'static str> {
     let bytes =
         rq_text::size::parse(text.trim_end_matches("/s")).ok().filter(|bytes| *bytes >= 50_000);
     bytes.ok_or("expected at least 50kB per second, like 500kB or 10MiB")
+}
+
+/// The arguments of `rqctl boot`.
+#[derive(Args, Clone, Debug)]
+pub struct Boot {
+    /// SQLite file or SQL dump (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest backup, or an
+    /// archive to use its newest restore point
+    #[arg(value_hint = ValueHint::FilePath)]
+    pub file: Location,
+    /// Use the newest backup or restore point at or before this time, as for `restore run`
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<RecoveryTarget>,
 }

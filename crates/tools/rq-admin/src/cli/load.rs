@@ -1,4 +1,4 @@
-//! Arguments of `boot` and `load`.
+//! Arguments of `load`.
 
 use std::path::PathBuf;
 
@@ -6,20 +6,7 @@ use clap::{Args, ValueEnum, ValueHint};
 use rq_rows::{Encoding, Format, date::DateFormat, encoding, number::Mark};
 use rq_terminal::settings::ForeignKeysFlag;
 
-use super::target::RecoveryTarget;
 use crate::Location;
-
-/// The arguments of `rqctl boot`.
-#[derive(Args, Clone, Debug)]
-pub struct Boot {
-    /// SQLite file or SQL dump (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest backup, or an
-    /// archive to use its newest restore point
-    #[arg(value_hint = ValueHint::FilePath)]
-    pub file: Location,
-    /// Use the newest backup or restore point at or before this time, as for `restore run`
-    #[arg(long, value_name = "TIME")]
-    pub at: Option<RecoveryTarget>,
-}
 
 /// The arguments of `rqctl load`.
 #[derive(Args, Clone, Debug)]

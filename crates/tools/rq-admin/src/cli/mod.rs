@@ -22,7 +22,8 @@ pub use self::{
     activity::{Query, StatementOrder},
     archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, StaleAction, Store, parse_store},
     backup::{
-        Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, Restore, RestoreFrom,
+        Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, Boot, Restore,
+        RestoreFrom,
     },
     batch::Batch,
     cluster::{Health, Leader, Node, NodeState, Roll, Snapshot, Status, Transaction},
@@ -31,7 +32,7 @@ pub use self::{
     doctor::Doctor,
     global::{GlobalOptions, LogFormat},
     history::{History, HistoryCommand, HistoryList, Undo, WriteFilters},
-    load::{Boot, ColumnType, Decimal, Existing, Load, RowFormat, Rows},
+    load::{ColumnType, Decimal, Existing, Load, RowFormat, Rows},
     parsing::{attach_compress_value, protect_leading_comment, reason, unless_accidental_help},
     retention::Retention,
     shrink::Shrink,

@@ -41,9 +41,12 @@ use crate::{
     },
     cli::{Boot, RestoreFrom},
     cluster::{Cluster, ClusterRequests as _, wait_for_long_write},
-    commands::{archive::tree_restore, rows},
+    commands::archive::tree_restore,
     foreign_keys,
 };
+
+/// The extensions of files that contain rows.
+const ROW_EXTENSIONS: [&str; 5] = ["csv", "tsv", "tab", "ndjson", "jsonl"];
 
 const UNCERTAIN_REPLACEMENT: &str =
     "the database may still be replaced: wait, then check its contents";
@@ -113,7 +116,7 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
 /// `load`.
 #[crate::boxed(?Send)]
 pub async fn load(context: &Context, path: &Location, fk: ForeignKeysFlag) -> Result<(), Failure> {
-    if rows::is_rows(path) {
+    if is_rows(path) {
         let message =
             format!("{path} contains rows: choose a table for them {}", context.import_syntax());
         return Err(Failure::new(Exit::Usage, message));
@@ -140,6 +143,13 @@ pub async fn load(context: &Context, path: &Location, fk: ForeignKeysFlag) -> Re
             replace(context, &client, &cluster, source, ReplaceOptions::default()).await
         }
     }
+}
+
+/// Whether the file's extension marks it as rows rather than SQL.
+fn is_rows(path: &Location) -> bool {
+    let path = path.uncompressed_name();
+    let ending = path.extension().and_then(|ending| ending.to_str()).map(str::to_ascii_lowercase);
+    ending.is_some_and(|ending| ROW_EXTENSIONS.contains(&ending.as_str()))
 }
 
 /// Replaces the database, and waits until all reachable nodes have it. A restore point is

@@ -28,7 +28,6 @@ mod walk;
 use std::{
     fs::File,
     io::{Read as _, Seek as _},
-    path::PathBuf,
     pin::pin,
 };
 
@@ -59,16 +58,6 @@ use crate::{
 
 /// How many bytes are read to detect a file's format.
 const HEAD_BYTES: u64 = 64 << 10;
-
-/// The extensions of files that contain rows.
-const EXTENSIONS: [&str; 5] = ["csv", "tsv", "tab", "ndjson", "jsonl"];
-
-/// Whether the file's extension marks it as rows rather than SQL.
-pub(super) fn is_rows(path: &Location) -> bool {
-    let path = without_compression_suffix(path);
-    let ending = path.extension().and_then(|ending| ending.to_str()).map(str::to_ascii_lowercase);
-    ending.is_some_and(|ending| EXTENSIONS.contains(&ending.as_str()))
-}
 
 /// `load --table`.
 #[crate::boxed(?Send)]
@@ -243,14 +232,7 @@ fn form(
         ignores_exact: rows.no_exact || rows.no_header || rows.header.is_some_and(|line| line > 1),
         columns: table.columns.iter().map(|column| column.name.clone()).collect(),
     };
-    let mut form = FileFormat::find(&without_compression_suffix(path), &head, &told)?;
+    let mut form = FileFormat::find(&path.uncompressed_name(), &head, &told)?;
     form.examine(whole, &told)?;
     Ok(form)
-}
-
-/// The file name without a compression suffix.
-fn without_compression_suffix(path: &Location) -> PathBuf {
-    let path = PathBuf::from(path.file_name());
-    let is_compressed = path.extension().is_some_and(|ending| ending == "gz" || ending == "zst");
-    if is_compressed { path.with_extension("") } else { path }
 }
