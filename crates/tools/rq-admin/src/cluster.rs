@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{LocalBoxFuture, join_all};
 use rq_api::nodes::Contact;
 use rq_client::{Client, Host, Response};
 use rq_health::links::Links;
@@ -25,7 +25,30 @@ const LONG_WRITE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// No host responds, or a node runs an unsupported release.
 #[crate::boxed(?Send)]
 pub async fn survey(client: &Client) -> Result<Cluster, Failure> {
-    Cluster::survey(client).await
+    require_supported(survey_any_release(client).await?, client)
+}
+
+/// Like [`survey`], for the commands that an upgrade from any release begins with.
+///
+/// # Errors
+/// No host responds.
+pub(crate) async fn survey_any_release(client: &Client) -> Result<Cluster, Failure> {
+    Ok(with_states(list_members(client).await?, client).await)
+}
+
+/// Lists the members, without requesting their status.
+///
+/// # Errors
+/// No host responds.
+pub(crate) async fn list_members(client: &Client) -> Result<Cluster, Failure> {
+    let (mut nodes, mut codes) = client.nodes_with_error_codes(MEMBER_TIMEOUT).await?;
+    nodes.sort_by(|a, b| a.id.cmp(&b.id));
+    let members = nodes.into_iter().map(|node| Member {
+        error_codes: codes.remove(&node.id),
+        node,
+        state: Err("its status was not requested".to_owned()),
+    });
+    Ok(Cluster { members: members.collect() })
 }
 
 /// Lists the members. If the host was removed from the cluster, the client turns to the members
@@ -34,12 +57,12 @@ pub async fn survey(client: &Client) -> Result<Cluster, Failure> {
 /// # Errors
 /// No host responds, or only a removed one.
 pub(crate) async fn list_current(client: &Client) -> Result<Cluster, Failure> {
-    let cluster = Cluster::list(client).await?;
+    let cluster = list_members(client).await?;
     if cluster.leader().is_some() || !is_host_removed(client).await {
         return Ok(cluster);
     }
     client.note_members(cluster.members.iter().filter_map(|member| member.api_url().parse().ok()));
-    let cluster = Cluster::list(client).await?;
+    let cluster = list_members(client).await?;
     if cluster.leader().is_none() && is_host_removed(client).await {
         let message = format!(
             "the node at {} was removed from the cluster. Use --host to query another node",
@@ -149,7 +172,7 @@ async fn find_hidden(cluster: &Cluster, member: &Member, client: &Client) -> Opt
         return None;
     }
     let witness = cluster.witness_of(member)?.client(client).ok()?;
-    let mut listed = Cluster::list(&witness).await.ok()?.members.into_iter();
+    let mut listed = list_members(&witness).await.ok()?.members.into_iter();
     let mut found = listed.find(|other| other.node.id == member.node.id && other.is_reachable())?;
     found.state = found.ask(client).await;
     Some(found)
@@ -157,29 +180,11 @@ async fn find_hidden(cluster: &Cluster, member: &Member, client: &Client) -> Opt
 
 /// The operations on a cluster that need a client, or fail with an exit code.
 pub(crate) trait ClusterRequests: Sized {
-    /// Lists the members, without requesting their status.
-    ///
-    /// # Errors
-    /// No host responds.
-    async fn list(client: &Client) -> Result<Self, Failure>;
-
     /// Rejects an empty list of members, on which every check of all members would pass.
     ///
     /// # Errors
     /// The node that was queried belongs to no cluster.
     fn require_members(self) -> Result<Self, Failure>;
-
-    /// Lists the members and requests the status of each.
-    ///
-    /// # Errors
-    /// No host responds, or a node runs an unsupported release.
-    async fn survey(client: &Client) -> Result<Self, Failure>;
-
-    /// Like [`Self::survey`], for the commands that an upgrade from any release begins with.
-    ///
-    /// # Errors
-    /// No host responds.
-    async fn survey_any_release(client: &Client) -> Result<Self, Failure>;
 
     /// Finds a member by node ID.
     ///
@@ -189,21 +194,10 @@ pub(crate) trait ClusterRequests: Sized {
 
     /// Returns a client that tries all members except `name` first, then the configured hosts. If members are reached
     /// only by relay, the client is for one of the others, preferably the leader.
-    async fn others(&self, name: &str, client: &Client) -> Client;
+    fn others<'a>(&'a self, name: &'a str, client: &'a Client) -> LocalBoxFuture<'a, Client>;
 }
 
 impl ClusterRequests for Cluster {
-    async fn list(client: &Client) -> Result<Self, Failure> {
-        let (mut nodes, mut codes) = client.nodes_with_error_codes(MEMBER_TIMEOUT).await?;
-        nodes.sort_by(|a, b| a.id.cmp(&b.id));
-        let members = nodes.into_iter().map(|node| Member {
-            error_codes: codes.remove(&node.id),
-            node,
-            state: Err("its status was not requested".to_owned()),
-        });
-        Ok(Self { members: members.collect() })
-    }
-
     fn require_members(self) -> Result<Self, Failure> {
         if self.members.is_empty() {
             let message =
@@ -211,14 +205,6 @@ impl ClusterRequests for Cluster {
             return Err(Failure::new(Exit::NotReady, message));
         }
         Ok(self)
-    }
-
-    async fn survey(client: &Client) -> Result<Self, Failure> {
-        require_supported(Self::survey_any_release(client).await?, client)
-    }
-
-    async fn survey_any_release(client: &Client) -> Result<Self, Failure> {
-        Ok(with_states(Self::list(client).await?, client).await)
     }
 
     fn member(&self, name: &str) -> Result<&Member, Failure> {
@@ -230,19 +216,22 @@ impl ClusterRequests for Cluster {
         })
     }
 
-    async fn others(&self, name: &str, client: &Client) -> Client {
-        let others = self.members.iter().filter(|member| member.node.id != name);
-        let best = others.clone().max_by_key(|member| (member.is_leader(), member.is_reachable()));
-        if let Some(Ok(member)) = best.map(|member| member.client(client))
-            && timeout(MEMBER_TIMEOUT, member.is_relayed()).await == Ok(true)
-        {
-            return member;
-        }
-        let mut hosts: Vec<Host> =
-            others.filter_map(|member| member.api_url().parse().ok()).collect();
-        hosts.extend_from_slice(client.hosts());
-        // If no client can be made for the members, fall back to the configured hosts.
-        client.for_members(hosts).unwrap_or_else(|_| client.clone())
+    fn others<'a>(&'a self, name: &'a str, client: &'a Client) -> LocalBoxFuture<'a, Client> {
+        Box::pin(async move {
+            let others = self.members.iter().filter(|member| member.node.id != name);
+            let best =
+                others.clone().max_by_key(|member| (member.is_leader(), member.is_reachable()));
+            if let Some(Ok(member)) = best.map(|member| member.client(client))
+                && timeout(MEMBER_TIMEOUT, member.is_relayed()).await == Ok(true)
+            {
+                return member;
+            }
+            let mut hosts: Vec<Host> =
+                others.filter_map(|member| member.api_url().parse().ok()).collect();
+            hosts.extend_from_slice(client.hosts());
+            // If no client can be made for the members, fall back to the configured hosts.
+            client.for_members(hosts).unwrap_or_else(|_| client.clone())
+        })
     }
 }
 
@@ -258,7 +247,7 @@ pub(crate) trait MemberRequests: Sized {
     ///
     /// # Errors
     /// The reason why the status is unavailable.
-    async fn ask(&self, client: &Client) -> Result<MemberStatus, String>;
+    fn ask<'a>(&'a self, client: &'a Client) -> LocalBoxFuture<'a, Result<MemberStatus, String>>;
 }
 
 impl MemberRequests for Member {
@@ -270,12 +259,14 @@ impl MemberRequests for Member {
         Ok(client.for_node(&self.node.id, self.api_url())?)
     }
 
-    async fn ask(&self, client: &Client) -> Result<MemberStatus, String> {
-        let client = self.client(client).map_err(|failure| failure.message)?;
-        match timeout(MEMBER_TIMEOUT, client.status()).await {
-            Ok(Ok(status)) => Ok(MemberStatus::read(status)),
-            Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err(format!("no response within {} s", MEMBER_TIMEOUT.as_secs())),
-        }
+    fn ask<'a>(&'a self, client: &'a Client) -> LocalBoxFuture<'a, Result<MemberStatus, String>> {
+        Box::pin(async move {
+            let client = self.client(client).map_err(|failure| failure.message)?;
+            match timeout(MEMBER_TIMEOUT, client.status()).await {
+                Ok(Ok(status)) => Ok(MemberStatus::read(status)),
+                Ok(Err(error)) => Err(error.to_string()),
+                Err(_) => Err(format!("no response within {} s", MEMBER_TIMEOUT.as_secs())),
+            }
+        })
     }
 }

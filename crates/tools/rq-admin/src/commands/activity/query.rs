@@ -16,7 +16,7 @@ use super::{MemberReport, Reports, format_seconds, running, statements};
 use crate::{
     Context,
     cli::Query,
-    cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
+    cluster::{ClusterRequests as _, MemberRequests as _, list_members},
 };
 
 /// The default number of statements in a table.
@@ -26,7 +26,7 @@ const TABLE_STATEMENTS: usize = 20;
 #[crate::boxed(?Send)]
 pub async fn run(context: &Context, command: &Query) -> Result<(), Failure> {
     let client = context.client()?;
-    let cluster = Cluster::list(&client).await?.require_members()?;
+    let cluster = list_members(&client).await?.require_members()?;
     let running =
         async || Reports::of_json(&client, &cluster, paths::RUNNING).await.require_any("reads");
     match command {

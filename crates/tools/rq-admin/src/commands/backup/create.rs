@@ -44,7 +44,7 @@ use crate::{
         scratch_file::ScratchFile,
     },
     cli::{BackupCreate, BackupFileFormat},
-    cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
+    cluster::{ClusterRequests as _, MemberRequests as _, list_members, survey_any_release},
     commands::cron::{self, JobOutput},
     location::refuse_scp_syntax,
     rqlite::RqliteNode,
@@ -170,7 +170,7 @@ async fn plan(context: &Context, args: &BackupCreate, params: &Params) -> Result
     find_tables(&client, &[&args.tables[..], &args.exclude_table, &args.exclude_rows].concat())
         .await?;
     if let Some(name) = &args.node {
-        Cluster::list(&client).await?.member(name)?;
+        list_members(&client).await?.member(name)?;
     }
     // Open and abandon the target to check that it is writable.
     let begun = BackupOutput::open(&path, args.force).await?;
@@ -185,7 +185,7 @@ async fn plan(context: &Context, args: &BackupCreate, params: &Params) -> Result
 
 /// Adds advice on how to back up without a leader, if any node is reachable.
 async fn with_advice(client: &Client, failure: Failure) -> Failure {
-    let Ok(cluster) = Cluster::survey_any_release(client).await else { return failure };
+    let Ok(cluster) = survey_any_release(client).await else { return failure };
     let reachable = cluster.members.iter().rev().filter(|member| member.is_reachable());
     let with_data =
         reachable.filter(|member| !member.state.as_ref().is_ok_and(|state| state.is_blank));
@@ -381,7 +381,7 @@ async fn route(
     client: &Client,
 ) -> Result<(Client, Params), Failure> {
     if let Some(name) = &args.node {
-        return Ok((Cluster::list(client).await?.member(name)?.client(client)?, params.clone()));
+        return Ok((list_members(client).await?.member(name)?.client(client)?, params.clone()));
     }
     // A follower of rqlite cannot forward a compressed backup: it hangs for 30 s, and appends an error to the data.
     let must_avoid_follower = params.compress.is_some()
@@ -389,7 +389,7 @@ async fn route(
     if !must_avoid_follower {
         return Ok((client.clone(), params.clone()));
     }
-    let cluster = Cluster::list(client).await.ok();
+    let cluster = list_members(client).await.ok();
     let leader = cluster.and_then(|cluster| cluster.leader()?.client(client).ok());
     // A user who may not list the nodes is redirected to the leader instead.
     Ok((leader.unwrap_or_else(|| client.clone()), Params { redirect: true, ..params.clone() }))

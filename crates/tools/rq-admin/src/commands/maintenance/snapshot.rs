@@ -7,14 +7,14 @@ use serde_json::json;
 
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MemberRequests as _, wait_for_long_write},
+    cluster::{ClusterRequests as _, MemberRequests as _, list_members, wait_for_long_write},
 };
 
 /// Returns a client for the named node, or else for a host that is ready.
 async fn client(context: &Context, node: Option<&str>) -> Result<Client, Failure> {
     let mut client = context.client()?;
     match node {
-        Some(name) => client = Cluster::list(&client).await?.member(name)?.client(&client)?,
+        Some(name) => client = list_members(&client).await?.member(name)?.client(&client)?,
         None => client.prefer_ready_host().await,
     }
     Ok(client)

@@ -20,7 +20,7 @@ use serde_json::json;
 use crate::{
     Context,
     cli::Transaction,
-    cluster::{Cluster, ClusterRequests as _},
+    cluster::{ClusterRequests as _, list_members},
     commands::activity::{MemberReport, Reports},
     counted,
 };
@@ -34,7 +34,7 @@ type Listing = MemberReport<OpenTransactions>;
 #[crate::boxed(?Send)]
 pub async fn run(context: &Context, command: &Transaction) -> Result<(), Failure> {
     let client = context.client()?;
-    let cluster = Cluster::list(&client).await?.require_members()?;
+    let cluster = list_members(&client).await?.require_members()?;
     let listings = Reports::of_json(&client, &cluster, paths::TRANSACTIONS)
         .await
         .require_any("transactions")?;

@@ -18,7 +18,9 @@ use tokio::time::{Instant, sleep};
 use super::membership::POLL_INTERVAL;
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MemberRequests as _, list_current},
+    cluster::{
+        Cluster, ClusterRequests as _, MemberRequests as _, list_current, list_members, survey,
+    },
     command_line,
 };
 
@@ -57,7 +59,7 @@ pub(super) async fn add(
         return context.end_dry_run(!is_member);
     }
     follow(context, client, name, replica, within).await?;
-    if replica && Cluster::list(client).await?.member(name)?.node.is_voter {
+    if replica && list_members(client).await?.member(name)?.node.is_voter {
         let message = format!(
             "node {name} is a voter, not a read replica; to change that, run {}",
             command_line(&["rqctl", "node", "demote", name])
@@ -151,7 +153,7 @@ async fn stage(
     name: &str,
     replica: bool,
 ) -> Result<Option<(String, String)>, Failure> {
-    let cluster = Cluster::survey(client).await?;
+    let cluster = survey(client).await?;
     let member = cluster.members.iter().find(|member| member.node.id == name);
     let Some(member) = member.filter(|member| member.is_reachable()) else {
         return Ok(Some((format!("waiting for node {name} to join"), String::new())));

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _},
+    cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _, survey},
     counted,
 };
 
@@ -373,7 +373,7 @@ async fn settle(
     let mut waiting = WaitIndicator::begin(context.progress());
     let end = Instant::now() + within;
     loop {
-        let missing = match Cluster::survey(client).await {
+        let missing = match survey(client).await {
             Ok(cluster) => match cluster.leader() {
                 None => "there is no leader".to_owned(),
                 Some(leader)

@@ -16,7 +16,8 @@ use tokio::time::sleep;
 use crate::{
     Context, cli,
     cluster::{
-        Cluster, ClusterRequests as _, Member, MemberRequests as _, list_current, survey_current,
+        Cluster, ClusterRequests as _, Member, MemberRequests as _, list_current, list_members,
+        survey_current,
     },
 };
 
@@ -95,7 +96,7 @@ pub(super) async fn warn_of_unreached_replicas(client: &Client, cluster: &Cluste
     let Ok(direct) = cluster.member(leader).and_then(|leader| leader.client(client)) else {
         return;
     };
-    let Ok(seen) = Cluster::list(&direct).await else { return };
+    let Ok(seen) = list_members(&direct).await else { return };
 
     let replicas = seen.members.iter().filter(|member| !member.node.is_voter);
     let unreached = replicas.filter(|replica| !replica.is_reachable());

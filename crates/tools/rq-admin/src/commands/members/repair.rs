@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MemberRequests as _, MemberStatus},
+    cluster::{ClusterRequests as _, MemberRequests as _, MemberStatus, survey},
 };
 
 /// `recover skip`. One node is enough: the others follow it.
@@ -67,7 +67,7 @@ async fn on_stopped_node(
         Err(error) if error.code() == Some(Code::Membership) => error,
         result => return Ok(result?),
     };
-    let members = Cluster::survey(client).await.map(|cluster| cluster.members).unwrap_or_default();
+    let members = survey(client).await.map(|cluster| cluster.members).unwrap_or_default();
     for member in &members {
         let mut impairments = member.state.iter().flat_map(|state| &state.impairments);
         let has_stopped = impairments.any(|impairment| {
@@ -90,7 +90,7 @@ async fn on_stopped_node(
 #[crate::boxed(?Send)]
 pub async fn repair(context: &Context, from: &str) -> Result<(), Failure> {
     let client = context.client()?;
-    let cluster = Cluster::survey(&client).await?;
+    let cluster = survey(&client).await?;
     let source = cluster.member(from)?;
     let is_damaged = |state: &MemberStatus| {
         state.impairments.iter().any(|impairment| impairment.kind == ImpairmentKind::Damaged)

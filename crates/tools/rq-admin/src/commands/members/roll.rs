@@ -26,7 +26,7 @@ use super::{
 use crate::{
     Context,
     cli::{NodeState, Roll},
-    cluster::{Cluster, ClusterRequests as _, Member},
+    cluster::{Cluster, ClusterRequests as _, Member, survey},
     counted,
 };
 
@@ -411,7 +411,7 @@ impl Rollout<'_> {
     /// Checks that a new process serves the node's role and has caught up, and that its drain has ended.
     async fn check_restart(&self, id: &str, drained: &Drained) -> Result<Cluster, Failure> {
         let pending = |reason: &str| Err(Failure::new(Exit::NotReady, reason));
-        let cluster = Cluster::survey(self.client).await?;
+        let cluster = survey(self.client).await?;
         let (before, now) = (drained.cluster.member(id)?, cluster.member(id)?);
         if let Err(reason) = &now.state {
             return pending(reason);

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use crate::{
     Context, Location,
     backup::output::BackupOutput,
-    cluster::{Cluster, ClusterRequests as _, Member, MemberRequests as _},
+    cluster::{ClusterRequests as _, Member, MemberRequests as _, list_members},
     counted,
 };
 
@@ -36,7 +36,7 @@ pub async fn bundle(context: &Context, path: &Location, force: bool) -> Result<(
     }
     let mut target = BackupOutput::open(path, force).await?;
     let client = context.client()?;
-    let cluster = Cluster::list(&client).await?.require_members()?;
+    let cluster = list_members(&client).await?.require_members()?;
     let members = join_all(cluster.members.iter().map(|member| collect(&client, member))).await;
     let mut missing = Vec::new();
     let mut nodes = Map::new();

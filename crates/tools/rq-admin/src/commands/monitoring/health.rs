@@ -15,7 +15,8 @@ use serde_json::json;
 use crate::{
     Context, cli,
     cluster::{
-        Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _, MemberStatus,
+        ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _, MemberStatus,
+        list_members,
     },
 };
 
@@ -31,7 +32,7 @@ pub async fn run(context: &Context, args: &cli::Health) -> Result<(), Failure> {
     let (noleader, sync, timeout) = (args.live, args.sync, limit.into());
     let params = Params { noleader, sync, timeout, ..Params::default() };
     let mut responses = if args.all {
-        let cluster = Cluster::list(&client).await?.require_members()?;
+        let cluster = list_members(&client).await?.require_members()?;
         let asked = cluster.members.iter().map(|member| async {
             let readiness = match member.client(&client) {
                 Ok(client) => ask(&client, &params, limit).await,
@@ -75,7 +76,7 @@ async fn refusal(context: &Context, client: &Client) -> Option<(String, String)>
         context.say(&format!("whether the leader accepts writes was not checked: {reason}"));
     };
     let cluster =
-        Cluster::list(client).await.inspect_err(|failure| report_skipped(&failure.message)).ok()?;
+        list_members(client).await.inspect_err(|failure| report_skipped(&failure.message)).ok()?;
     let leader = cluster.leader()?;
     let state = leader.ask(client).await.inspect_err(report_skipped).ok()?;
     warn_of_damage(leader, &state);

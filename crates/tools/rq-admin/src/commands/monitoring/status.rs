@@ -24,7 +24,7 @@ use super::{overload, tls};
 use crate::{
     Context,
     cli::Status,
-    cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member},
+    cluster::{Cluster, MEMBER_TIMEOUT, Member, survey_any_release},
 };
 
 /// The refresh interval of `--watch`.
@@ -59,7 +59,7 @@ pub async fn run(context: &Context, args: &Status) -> Result<(), Failure> {
 
 /// Collects the state of the cluster, and the verdict on it.
 pub(crate) async fn collect(client: &Client) -> Result<(Cluster, Verdict), Failure> {
-    let cluster = Cluster::survey_any_release(client).await?;
+    let cluster = survey_any_release(client).await?;
     let probed = tls::problems(client, &cluster).await;
     let served = if probed.is_empty() { request_verdict(client, &cluster).await } else { None };
     let mut verdict = served.unwrap_or_else(|| Verdict::of(&cluster, probed));

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _},
+    cluster::{Cluster, MEMBER_TIMEOUT, Member, MemberRequests as _, survey_any_release},
 };
 
 /// How long the address of a member that is reached by relay may take to present a certificate.
@@ -42,7 +42,7 @@ struct HostCertificates {
 #[crate::boxed(?Send)]
 pub async fn show(context: &Context, min_days: u32) -> Result<(), Failure> {
     let client = context.client()?;
-    let (mut hosts_certificates, internode) = match Cluster::survey_any_release(&client).await {
+    let (mut hosts_certificates, internode) = match survey_any_release(&client).await {
         Ok(cluster) => {
             let members = cluster.members.iter().map(|member| inspect_member(&client, member));
             (join_all(members).await, internode_expiries(&cluster))

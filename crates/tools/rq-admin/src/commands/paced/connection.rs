@@ -19,9 +19,7 @@ use rq_terminal::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{
-    Cluster, ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, MemberStatus,
-};
+use crate::cluster::{MEMBER_TIMEOUT, MemberRequests as _, MemberStatus, list_members};
 
 /// How often the members are listed again, which finds those that have returned or joined.
 const MEMBERS_AGE_MAX: Duration = Duration::from_secs(30);
@@ -82,9 +80,9 @@ impl Connection {
     /// whether a forwarded write was committed, which a client of the leader cannot.
     pub(crate) async fn find_members(&mut self) -> Result<(), Failure> {
         self.listed_at = Instant::now();
-        let (mut cluster, lister) = match Cluster::list(&self.configured).await {
+        let (mut cluster, lister) = match list_members(&self.configured).await {
             Ok(cluster) => (cluster, self.configured.clone()),
-            Err(_) => (Cluster::list(&self.client).await?, self.client.clone()),
+            Err(_) => (list_members(&self.client).await?, self.client.clone()),
         };
         cluster.members.sort_by_key(|member| (!member.node.is_voter, member.is_leader()));
         self.members.clear();

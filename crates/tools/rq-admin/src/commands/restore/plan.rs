@@ -31,7 +31,7 @@ use crate::{
         schema_check::warn_about_schema,
     },
     cli::RestoreFrom,
-    cluster::{Cluster, ClusterRequests as _},
+    cluster::list_members,
     commands::archive::{restore::ChosenPoint, tree_restore},
     counted,
 };
@@ -161,7 +161,7 @@ struct TableComparison {
 impl Target {
     async fn find(context: &Context) -> Result<Self, Failure> {
         let client = context.client()?;
-        let cluster = Cluster::list(&client).await?;
+        let cluster = list_members(&client).await?;
         let Some(leader) = cluster.leader() else {
             return Err(Failure::new(
                 Exit::NotReady,

@@ -40,7 +40,7 @@ use crate::{
         schema_check::warn_about_schema,
     },
     cli::{Boot, RestoreFrom},
-    cluster::{Cluster, ClusterRequests as _, wait_for_long_write},
+    cluster::{Cluster, survey, wait_for_long_write},
     commands::archive::tree_restore,
     foreign_keys,
 };
@@ -79,7 +79,7 @@ pub async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failur
     }
     let source = source.open(context).await?;
     let client = context.client()?;
-    let cluster = Cluster::survey(&client).await?;
+    let cluster = survey(&client).await?;
     let options = ReplaceOptions { boots: cluster.members.len() == 1, if_missing: from.if_missing };
     replace(context, &client, &cluster, source, options).await
 }
@@ -100,7 +100,7 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
         );
         return Err(Failure::new(Exit::Invalid, message));
     }
-    let cluster = Cluster::survey(&client).await?;
+    let cluster = survey(&client).await?;
     let count = cluster.members.len();
     if count != 1 {
         let message = format!(
@@ -138,7 +138,7 @@ pub async fn load(context: &Context, path: &Location, fk: ForeignKeysFlag) -> Re
             Ok(())
         }
         Kind::Sqlite => {
-            let cluster = Cluster::survey(&client).await?;
+            let cluster = survey(&client).await?;
             let source = RestoreSource::Backup(source);
             replace(context, &client, &cluster, source, ReplaceOptions::default()).await
         }

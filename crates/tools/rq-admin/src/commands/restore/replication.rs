@@ -11,7 +11,7 @@ use rq_terminal::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{Cluster, ClusterRequests as _, Member};
+use crate::cluster::{Member, survey_any_release};
 
 /// How long the members may take to apply a change after the leader has.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(10 * 60);
@@ -75,7 +75,7 @@ async fn spread(client: &Client) -> Replication {
     let mut goal = last_entry(client).await;
     loop {
         // The change is already made, so an unsupported release is no longer a reason to fail.
-        match Cluster::survey_any_release(client).await {
+        match survey_any_release(client).await {
             Ok(cluster) => {
                 let applied = |member: &Member| Some(member.state.as_ref().ok()?.applied_index);
                 goal = goal.or_else(|| applied(cluster.leader()?));
