@@ -173,6 +173,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-mount",
             "rq-supervisor",
             "rq-admin",
+            "rq-health",
             "rq-blob",
             "rq-terminal",
             "rq-client",

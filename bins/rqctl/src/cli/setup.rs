@@ -7,7 +7,7 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser, RangedI64ValueParser, TypedValueParser},
     value_parser,
 };
-use rq_admin::cli::EXPIRY_DAYS;
+use rq_health::certificates::EXPIRY_DAYS;
 use rq_security::Permission;
 
 use crate::setup::{

@@ -6,12 +6,13 @@ use std::{
     time::Duration,
 };
 
-use rq_admin::{Context, command_line};
+use rq_admin::Context;
 use rq_client::{Effect, Method, Request, Upload};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::{StandardInput, print, printable},
 };
+use rq_text::command_line;
 
 use crate::cli;
 

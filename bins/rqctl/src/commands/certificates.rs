@@ -6,11 +6,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_admin::{Context, command_line, counted};
+use rq_admin::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},
 };
+use rq_text::{command_line, counted};
 use serde_json::json;
 
 use super::init::distribution;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf, absolute};
 
-use rq_admin::{Context, command_line};
+use rq_admin::Context;
 use rq_api::params::Level;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -10,6 +10,7 @@ use rq_terminal::{
     report::{Report, table},
     settings::Settings,
 };
+use rq_text::command_line;
 use serde_json::json;
 
 use crate::cli::Profile;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use rq_admin::{
-    Context, Location, command_line,
+    Context, Location,
     commands::{
         archive::compare::{self, History, LogPosition},
         backup::ReferenceBackup,
@@ -22,6 +22,7 @@ use rq_terminal::{
     report::{Report, table_without},
     terminal::{Danger, warn},
 };
+use rq_text::command_line;
 use serde_json::json;
 
 use super::init::service::Service;

@@ -2,11 +2,12 @@
 
 use std::fs;
 
-use rq_admin::{Context, command_line};
+use rq_admin::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,
 };
+use rq_text::command_line;
 use serde_json::{Value, json};
 
 use crate::data_directory::{DataDirectory, EntryId};

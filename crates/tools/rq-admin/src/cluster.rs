@@ -5,8 +5,7 @@ use std::time::Duration;
 use futures_util::future::{LocalBoxFuture, join_all};
 use rq_api::nodes::Contact;
 use rq_client::{Client, Host, Response};
-use rq_health::links::Links;
-pub use rq_health::{Cluster, Member, MemberStatus, Votes, applications};
+use rq_health::{Cluster, Member, MemberStatus, links::Links};
 use rq_terminal::{
     failure::{Exit, Failure},
     long_write,

@@ -36,4 +36,3 @@ pub mod unit_file;
 use async_recursion::async_recursion as boxed;
 pub use context::{Context, ShellSession};
 pub use location::Location;
-pub use rq_text::{command_line, counted};

@@ -82,7 +82,7 @@ async fn compared(context: &Context, args: &BenchLoad) -> Result<(), Failure> {
         let (failed, total) = (measured.total.failed(), measured.total.total());
         let message = format!(
             "{failed} of {} failed; the first error: {}",
-            rq_admin::counted(total, "request"),
+            rq_text::counted(total, "request"),
             first.message
         );
         return Err(Failure::new(Exit::Sql, message));

@@ -13,13 +13,14 @@ use std::{
     time::Duration,
 };
 
-use rq_admin::{Context, command_line, counted};
+use rq_admin::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption,
     report::{Format, Report},
     signals::{self, Action},
 };
+use rq_text::{command_line, counted};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use tokio::{net::UnixListener, time::sleep};

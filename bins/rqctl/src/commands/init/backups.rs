@@ -2,9 +2,9 @@
 
 use std::{env, fs, path::Path};
 
-use rq_admin::command_line;
 use rq_blob::encryption::Identities;
 use rq_terminal::failure::Failure;
+use rq_text::command_line;
 
 use super::config::KEY_FILES;
 use crate::{cli::Init, setup::files};

@@ -6,8 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_admin::command_line;
 use rq_blob::codec::Digest;
+use rq_text::command_line;
 
 use super::{
     config::ExistingHost,

@@ -2,13 +2,13 @@
 
 use std::{fs, path::Path};
 
-use rq_admin::command_line;
 use rq_admin::unit_file;
 use rq_terminal::{
     failure::{Exit, Failure},
     profile::Profiles,
     settings::Settings,
 };
+use rq_text::command_line;
 
 use super::{config::ExistingHost, service::Service};
 use crate::setup::files;

@@ -19,7 +19,7 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use rq_admin::{Context, command_line, commands::members::forming, counted};
+use rq_admin::{Context, commands::members::forming};
 use rq_blob::OpenError;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -28,6 +28,7 @@ use rq_terminal::{
     settings::Settings,
     terminal::{self, Danger},
 };
+use rq_text::{command_line, counted};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -2,8 +2,8 @@
 
 use std::{env, path::Path};
 
-use rq_admin::command_line;
 use rq_terminal::settings::Settings;
+use rq_text::command_line;
 
 use crate::{
     commands::init::{

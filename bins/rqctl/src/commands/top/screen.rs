@@ -13,14 +13,12 @@ use ratatui::{
         Block, Borders, Paragraph, Row, StatefulWidget, Table, TableState, Widget as _, Wrap,
     },
 };
-use rq_admin::{
-    cluster::Member,
-    commands::activity::{
-        format_seconds,
-        sample::{Operation, Tone},
-        statements,
-    },
+use rq_admin::commands::activity::{
+    format_seconds,
+    sample::{Operation, Tone},
+    statements,
 };
+use rq_health::Member;
 use rq_terminal::terminal::{colours, printable};
 
 use super::state::{Dialog, State, WINDOW};

@@ -1,8 +1,9 @@
 //! `app create`: copies a local directory into the cluster, and moves the original aside.
 
-use rq_admin::{Context, backup::catalog, cluster::applications::host_subcommand, command_line};
+use rq_admin::{Context, backup::catalog};
 use rq_api::status::friendly_bytes;
 use rq_compose::{Instance, OriginalContainers, Project};
+use rq_health::applications::host_subcommand;
 use rq_mount_protocol::directory::{AdminAction, Description, Inode, Publication, ROOT};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -10,6 +11,7 @@ use rq_terminal::{
     signals::{self, Signal},
     terminal::{Danger, warn},
 };
+use rq_text::command_line;
 use rustix::process::{getegid, geteuid};
 use serde_json::json;
 

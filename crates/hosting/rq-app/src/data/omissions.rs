@@ -2,8 +2,8 @@
 
 use std::{fs, path::Path};
 
-use rq_admin::command_line;
 use rq_terminal::failure::{Exit, Failure};
+use rq_text::command_line;
 
 use super::local::{LocalFiles, refusal};
 use crate::cli::AppCreate;

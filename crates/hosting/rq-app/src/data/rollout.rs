@@ -2,14 +2,9 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use rq_admin::{
-    Context,
-    cluster::{
-        applications::{self, ApplicationState},
-        survey,
-    },
-};
+use rq_admin::{Context, cluster::survey};
 use rq_compose::{DataLayout, Deployment};
+use rq_health::applications::{self, ApplicationState};
 use rq_mount_protocol::directory::{
     AdminAction, DeploymentRecord, Description, DirectoryOutcome, HostPreparation, Operation,
 };
@@ -118,7 +113,7 @@ pub(super) fn warn_about_unreplicated(deployment: &Deployment) {
 /// The advice for a shell in the project's folder, which a restart leaves in a mount that has ended.
 pub(super) fn shell_advice(name: &str) -> Option<String> {
     let (folder, current) = (rq_compose::mounted_directory(name)?, std::env::current_dir().ok()?);
-    let command = rq_admin::command_line(&["cd", &current.to_string_lossy()]);
+    let command = rq_text::command_line(&["cd", &current.to_string_lossy()]);
     current
         .starts_with(folder)
         .then(|| format!("once the project runs again, your shell needs: {command}"))

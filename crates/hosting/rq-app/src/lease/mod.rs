@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use rq_admin::{
     Context,
-    cluster::{applications, require_supported_node, survey},
+    cluster::{require_supported_node, survey},
 };
 use rq_client::{Client, Request};
+use rq_health::applications;
 use rq_mount_protocol::{ApplicationState, ApplicationStatus, Control};
 use rq_supervisor::{ErrorKind, cluster::operations};
 use rq_terminal::{

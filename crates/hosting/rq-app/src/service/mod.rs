@@ -6,16 +6,9 @@ mod unit;
 use std::{env, ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Args as _, Command, Subcommand as _};
-use rq_admin::{
-    Context,
-    cli::GlobalOptions,
-    cluster::{
-        self,
-        applications::{self, ApplicationState, ApplicationStatus},
-    },
-    files,
-};
+use rq_admin::{Context, cli::GlobalOptions, cluster, files};
 use rq_client::Client;
+use rq_health::applications::{self, ApplicationState, ApplicationStatus};
 use rq_supervisor::ErrorKind;
 use rq_terminal::{
     failure::{Exit, Failure},

@@ -16,8 +16,6 @@ mod retention;
 mod shrink;
 mod target;
 
-pub use rq_health::{Check, Severity, certificates::EXPIRY_DAYS};
-
 pub use self::{
     activity::{Query, StatementOrder},
     archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, StaleAction, Store, parse_store},

@@ -5,8 +5,8 @@
 
 use std::path::{Path, PathBuf};
 
-use rq_admin::command_line;
 use rq_terminal::failure::{Exit, Failure};
+use rq_text::command_line;
 use serde_json::json;
 
 use super::{

@@ -3,9 +3,10 @@
 use jiff::Timestamp;
 use rq_backup::{NewestBackup, OtherBackup, split_preserved_name};
 use rq_terminal::failure::{Exit, Failure};
+use rq_text::command_line;
 
 use super::{entry::BackupFile, manifest::Manifest, time::whole_seconds};
-use crate::{Location, command_line};
+use crate::Location;
 
 impl BackupFile {
     /// The ID of the cluster that it was taken from, if known.

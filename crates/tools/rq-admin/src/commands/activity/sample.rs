@@ -7,6 +7,7 @@ use rq_api::{
     paths,
 };
 use rq_client::Client;
+use rq_health::Cluster;
 pub use rq_health::{Tone, Verdict};
 use rq_terminal::failure::Failure;
 
@@ -14,10 +15,7 @@ use super::{
     MemberReport, Reports, query,
     running::{self, RunningQuery},
 };
-use crate::{
-    cluster::Cluster,
-    commands::{maintenance::transaction, monitoring::status},
-};
+use crate::commands::{maintenance::transaction, monitoring::status};
 
 /// The labels of the metrics of requests that run SQL.
 const SQL_ENDPOINTS: [&str; 4] = ["\"execute\"", "\"query\"", "\"request\"", "\"hrana\""];

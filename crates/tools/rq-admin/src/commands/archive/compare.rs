@@ -10,9 +10,10 @@ use rq_terminal::{
     interruption::Cleanup,
     terminal::warn,
 };
+use rq_text::command_line;
 
 use super::store::{list, reachable_url, with};
-use crate::{Context, backup::catalog::now, cli::ArchiveUrl, cluster::survey, command_line};
+use crate::{Context, backup::catalog::now, cli::ArchiveUrl, cluster::survey};
 
 /// The position of a restore point in the log of the archive's owner, if that is a cluster.
 pub(super) fn position(catalog: &Catalog, txid: u64) -> Option<LogPosition> {

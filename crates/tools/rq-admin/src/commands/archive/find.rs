@@ -13,10 +13,11 @@ use rq_terminal::{
     progress::Progress,
     report::Report,
 };
+use rq_text::counted;
 use serde_json::json;
 
 use super::store::with;
-use crate::{Context, backup::integrity::scratch, counted};
+use crate::{Context, backup::integrity::scratch};
 
 /// Why the search ended early.
 enum Stop {

@@ -7,13 +7,14 @@ use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,
 };
+use rq_text::command_line;
 use serde_json::json;
 
 use super::{
     compare::{history, hold_point, position},
     store::{amount, with},
 };
-use crate::{Context, backup::catalog, command_line};
+use crate::{Context, backup::catalog};
 
 /// How often `archive release` checks for a sign of life.
 const OWNER_POLL: Duration = Duration::from_secs(1);

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use rq_archive::{At, Catalog};
-use rq_health::history::{History, Relation};
+use rq_health::{
+    Cluster,
+    history::{History, Relation},
+};
 use rq_terminal::failure::Failure;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -11,10 +14,7 @@ use super::{
     compare::position,
     store::{blocking, with},
 };
-use crate::{
-    Context,
-    cluster::{Cluster, survey},
-};
+use crate::{Context, cluster::survey};
 
 /// How long a working archive may take to reach the target.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);

@@ -89,7 +89,7 @@ pub(super) async fn with_tree_advice(location: &Archive, mut failure: Failure) -
     {
         failure.message.push_str(&format!(
             "\nThat location has archives below it, for {}. Name one, such as {first}, or restore all with rqctl restore run --to DIR/",
-            crate::counted(names.len(), "database")
+            rq_text::counted(names.len(), "database")
         ));
     }
     failure

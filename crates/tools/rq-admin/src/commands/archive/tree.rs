@@ -8,13 +8,14 @@ use rq_terminal::{
     report::{Report, table},
     terminal::Danger,
 };
+use rq_text::counted;
 use serde_json::{Value, json};
 
 use super::{
     compare::hold_point,
     store::{amount, blocking, find_catalog, list, location, open_at, with},
 };
-use crate::{Context, backup::catalog, cli::ArchiveUrl, counted};
+use crate::{Context, backup::catalog, cli::ArchiveUrl};
 
 /// How many archives are worked on at once.
 const CONCURRENCY: usize = 8;

@@ -13,6 +13,7 @@ use rq_terminal::{
     report::{Report, table},
     terminal::warn,
 };
+use rq_text::counted;
 use serde_json::json;
 
 use super::{
@@ -25,7 +26,6 @@ use crate::{
     backup::{catalog, integrity::scratch},
     cli::{ArchiveUrl, RecoveryTarget, RestoreFrom},
     commands::restore::file,
-    counted,
 };
 
 /// What is done with the restore point of each database.

@@ -195,7 +195,7 @@ async fn with_advice(client: &Client, failure: Failure) -> Failure {
     let message = format!(
         "{}. You can still back up one node's data, which may be out of date: --node {}",
         failure.message,
-        crate::command_line(&[&member.node.id])
+        rq_text::command_line(&[&member.node.id])
     );
     Failure { message, ..failure }
 }

@@ -17,6 +17,7 @@ use rq_terminal::{
     progress::{Progress, WithProgress},
     report::{Report, table},
 };
+use rq_text::counted;
 use serde_json::json;
 
 use super::{
@@ -35,7 +36,6 @@ use crate::{
     },
     cli::BackupDrill,
     commands::restore::source::{FetchedDatabase, RestoreSource},
-    counted,
 };
 
 /// How much of a statement a report shows, in characters.

@@ -2,12 +2,12 @@
 
 use rq_backup::PIN_SUFFIX;
 use rq_terminal::failure::Failure;
+use rq_text::command_line;
 use serde_json::json;
 
 use crate::{
     Context, Location,
     backup::catalog::{self, BackupFile, File},
-    command_line,
 };
 
 /// Pins or unpins a backup.

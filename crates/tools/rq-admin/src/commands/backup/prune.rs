@@ -52,7 +52,7 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     if cold > 0 {
         terminal::warn(&format!(
             "keeping {} whose manifest is in cold storage; let a lifecycle rule expire such files, or retrieve the manifests",
-            crate::counted(cold, "backup")
+            rq_text::counted(cold, "backup")
         ));
     }
     let decisions = apply_rules(copies, rules, catalog::now());
@@ -62,7 +62,7 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     }
     let old: Vec<_> = decisions.iter().filter(|decisions| decisions.reasons.is_empty()).collect();
     let bytes = friendly_bytes(old.iter().map(|decisions| decisions.copy.bytes).sum());
-    let count = crate::counted(old.len(), "backup");
+    let count = rq_text::counted(old.len(), "backup");
     let is_for_people = context.global.output == Format::Table;
     if is_for_people && !context.global.quiet {
         // Show the list before asking for confirmation.

@@ -7,10 +7,11 @@ use rq_history::{
     document::{Criteria, Refusal, UndoReport, UndoRequest},
 };
 use rq_sql::schema::{VirtualTables, is_migration_journal};
+use rq_text::command_line;
 use rq_undo::plan::advice::{Purpose, Way};
 
 use super::text;
-use crate::{Context, command_line, commands::archive::store};
+use crate::{Context, commands::archive::store};
 
 /// How long a refusal waits for the archive.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -303,7 +303,7 @@ pub(super) fn request_failure(error: Error, permission: &str) -> Failure {
 }
 
 pub(crate) fn quantity(count: u64, noun: &str) -> String {
-    crate::counted(grouped(count), noun)
+    rq_text::counted(grouped(count), noun)
 }
 
 pub(crate) fn grouped(count: u64) -> String {

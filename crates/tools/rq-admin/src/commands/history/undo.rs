@@ -108,7 +108,7 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, UndoFai
         }
         if context.global.dry_run {
             let consent = if let Danger::Severe(name) = danger {
-                format!("--confirm={}", crate::command_line(&[name]))
+                format!("--confirm={}", rq_text::command_line(&[name]))
             } else {
                 "--yes".to_owned()
             };

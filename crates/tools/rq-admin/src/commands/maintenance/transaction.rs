@@ -15,6 +15,7 @@ use rq_terminal::{
     report::{Report, table_without},
     terminal::Danger,
 };
+use rq_text::counted;
 use serde_json::json;
 
 use crate::{
@@ -22,7 +23,6 @@ use crate::{
     cli::Transaction,
     cluster::{ClusterRequests as _, list_members},
     commands::activity::{MemberReport, Reports},
-    counted,
 };
 
 /// The number of characters of a statement that the table shows.

@@ -7,21 +7,20 @@ use rq_api::{
     status::{Status, VERIFIES_CLIENTS},
 };
 use rq_client::Client;
+use rq_health::Cluster;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::WaitIndicator,
     report::Report,
 };
+use rq_text::command_line;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::membership::POLL_INTERVAL;
 use crate::{
     Context,
-    cluster::{
-        Cluster, ClusterRequests as _, MemberRequests as _, list_current, list_members, survey,
-    },
-    command_line,
+    cluster::{ClusterRequests as _, MemberRequests as _, list_current, list_members, survey},
 };
 
 /// `node add`.
@@ -182,9 +181,9 @@ mod tests {
         nodes::{Contact, Node},
         status::read,
     };
+    use rq_health::Member;
 
     use super::*;
-    use crate::cluster::Member;
 
     #[test]
     fn the_command_copies_the_flags_of_existing_nodes() {

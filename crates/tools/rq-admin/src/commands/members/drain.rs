@@ -5,13 +5,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use rq_api::membership::{HOLD_MS_MAX, MemberAction};
 use rq_client::Client;
-use rq_health::ImpairmentKind;
+use rq_health::{Cluster, ImpairmentKind, Member};
 use rq_terminal::{
     failure::{Exit, Failure},
     long_write,
     progress::WaitIndicator,
     terminal::{self, Danger},
 };
+use rq_text::counted;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -22,8 +23,7 @@ use super::{
 };
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _, survey},
-    counted,
+    cluster::{ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, survey},
 };
 
 /// How long to wait for the node's open transactions to end. Clients may keep beginning new ones.
@@ -267,7 +267,7 @@ fn obstacle(cluster: &Cluster, request: &DrainRequest<'_>) -> Option<String> {
         return Some(format!(
             "node {name} is already drained until {until:.0}. If nothing else is restarting it, run rqctl node \
              resume {}",
-            crate::command_line(&[name])
+            rq_text::command_line(&[name])
         ));
     }
     let leader = cluster.leader().and_then(|leader| leader.state.as_ref().ok());

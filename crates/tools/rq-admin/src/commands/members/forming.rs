@@ -2,10 +2,8 @@
 //!
 //! A running cluster does not use them, so nothing else shows that they are out of date.
 
-use rq_health::{Check, Problem, Severity};
+use rq_health::{Check, Cluster, Member, Problem, Severity};
 use serde_json::json;
-
-use crate::cluster::{Cluster, Member};
 
 /// The lines of `rqd.toml` for voters with these Raft addresses.
 pub fn settings(voters: &[String]) -> [String; 3] {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use rq_api::paths;
 use rq_client::Client;
-use rq_health::LAG_ALLOWED;
+use rq_health::{Cluster, LAG_ALLOWED, Member};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},
@@ -16,8 +16,7 @@ use tokio::time::sleep;
 use crate::{
     Context, cli,
     cluster::{
-        Cluster, ClusterRequests as _, Member, MemberRequests as _, list_current, list_members,
-        survey_current,
+        ClusterRequests as _, MemberRequests as _, list_current, list_members, survey_current,
     },
 };
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rq_api::params::Params;
 use rq_client::Client;
-use rq_health::links::Links;
+use rq_health::{Cluster, Member, Votes, links::Links};
 use rq_history::status::HistoryStatus;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use crate::{
     Context,
     cli::NodeState,
-    cluster::{Cluster, ClusterRequests as _, Member, MemberRequests as _, Votes, list_current},
+    cluster::{ClusterRequests as _, MemberRequests as _, list_current},
 };
 
 /// The polling interval while waiting for a state.

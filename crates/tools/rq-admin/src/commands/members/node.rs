@@ -14,6 +14,7 @@ use super::{
     rating::until_current,
     remove, roll, vote,
 };
+use rq_health::{Cluster, Member};
 use rq_terminal::{
     failure::Failure,
     report::{Format, Report, table},
@@ -22,7 +23,7 @@ use rq_terminal::{
 use crate::{
     Context,
     cli::{Node, NodeState},
-    cluster::{Cluster, ClusterRequests as _, Member, list_current, survey_current},
+    cluster::{ClusterRequests as _, list_current, survey_current},
 };
 
 /// The default timeout for a node to reach a state.

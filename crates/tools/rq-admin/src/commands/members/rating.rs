@@ -12,6 +12,7 @@ use rq_api::{
     paths,
 };
 use rq_client::{Client, Error, Request};
+use rq_health::{Cluster, Member};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -19,10 +20,7 @@ use tokio::time::{Instant, sleep};
 use super::leader;
 use crate::{
     Context,
-    cluster::{
-        Cluster, ClusterRequests as _, Member, MemberRequests as _, survey_current,
-        wait_for_long_write,
-    },
+    cluster::{ClusterRequests as _, MemberRequests as _, survey_current, wait_for_long_write},
 };
 
 /// How long to wait for an election or for another change to finish before rating.

@@ -2,7 +2,7 @@
 
 use rq_api::{error::Code, paths};
 use rq_client::{Client, Error};
-use rq_health::ImpairmentKind;
+use rq_health::{ImpairmentKind, MemberStatus};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::{Danger, warn},
@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::{
     Context,
-    cluster::{ClusterRequests as _, MemberRequests as _, MemberStatus, survey},
+    cluster::{ClusterRequests as _, MemberRequests as _, survey},
 };
 
 /// `recover skip`. One node is enough: the others follow it.

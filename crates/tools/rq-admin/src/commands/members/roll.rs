@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use rq_api::{duration::GoDuration, membership::MemberAction, params::Params};
 use rq_client::Client;
+use rq_health::{Cluster, Member};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, unless_stopped},
@@ -11,7 +12,7 @@ use rq_terminal::{
     report::{Format, Report},
     terminal::{self, Danger},
 };
-use rq_text::command_line;
+use rq_text::{command_line, counted};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -26,8 +27,7 @@ use super::{
 use crate::{
     Context,
     cli::{NodeState, Roll},
-    cluster::{Cluster, ClusterRequests as _, Member, survey},
-    counted,
+    cluster::{ClusterRequests as _, survey},
 };
 
 /// How much longer a hold lasts than the drain and the restart may take.

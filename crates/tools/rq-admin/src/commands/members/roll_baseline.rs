@@ -10,10 +10,10 @@ use std::{
 };
 
 use rq_client::Client;
+use rq_health::Cluster;
 use rq_terminal::failure::{Exit, Failure};
 
 use super::roll_findings::{self, Finding};
-use crate::cluster::Cluster;
 
 /// The number of hexadecimal digits in the fingerprint of a finding.
 const FINGERPRINT_DIGITS: usize = 6;

@@ -6,16 +6,16 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_blob::codec::Compression;
 use rq_client::{Client, Request};
+use rq_health::Member;
 use rq_terminal::failure::{Exit, Failure};
-use rq_text::{REMOVED, without_credentials};
+use rq_text::{REMOVED, counted, without_credentials};
 use serde_json::{Map, Value, json};
 use tokio::time::timeout;
 
 use crate::{
     Context, Location,
     backup::output::BackupOutput,
-    cluster::{ClusterRequests as _, Member, MemberRequests as _, list_members},
-    counted,
+    cluster::{ClusterRequests as _, MemberRequests as _, list_members},
 };
 
 /// The paths requested from each member. None returns user data.

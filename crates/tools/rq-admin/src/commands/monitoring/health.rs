@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rq_api::params::Params;
 use rq_client::{Client, Readiness};
+use rq_health::{Member, MemberStatus};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},
@@ -14,10 +15,7 @@ use serde_json::json;
 
 use crate::{
     Context, cli,
-    cluster::{
-        ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _, MemberStatus,
-        list_members,
-    },
+    cluster::{ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, list_members},
 };
 
 /// How long members may take to catch up unless `--timeout` says otherwise.

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_client::{Client, Request};
 use rq_health::{
-    ArchiveState, FreePages, Impairment, ImpairmentKind, Problem, Verdict,
+    ArchiveState, Cluster, FreePages, Impairment, ImpairmentKind, Member, Problem, Verdict,
     applications::{self, ApplicationStatus},
     latency,
     mounts::{self, Mount},
@@ -24,7 +24,7 @@ use super::{overload, tls};
 use crate::{
     Context,
     cli::Status,
-    cluster::{Cluster, MEMBER_TIMEOUT, Member, survey_any_release},
+    cluster::{MEMBER_TIMEOUT, survey_any_release},
 };
 
 /// The refresh interval of `--watch`.

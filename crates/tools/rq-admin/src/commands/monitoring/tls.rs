@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_client::{CertificateFacts, Client, Host};
 use rq_health::{
-    Problem,
+    Cluster, Member, Problem,
     certificates::{RENEWAL, describe_expiry, https_expiry},
 };
 use rq_terminal::{
@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use crate::{
     Context,
-    cluster::{Cluster, MEMBER_TIMEOUT, Member, MemberRequests as _, survey_any_release},
+    cluster::{MEMBER_TIMEOUT, MemberRequests as _, survey_any_release},
 };
 
 /// How long the address of a member that is reached by relay may take to present a certificate.

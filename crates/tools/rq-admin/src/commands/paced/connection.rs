@@ -11,6 +11,7 @@ use rq_api::{
     results::{Cell, Received, StatementResult},
 };
 use rq_client::{Client, Effect, Statement};
+use rq_health::MemberStatus;
 use rq_history::WriteId;
 use rq_sql::sqlite_messages::is_foreign_key_violation;
 use rq_terminal::{
@@ -19,7 +20,7 @@ use rq_terminal::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{MEMBER_TIMEOUT, MemberRequests as _, MemberStatus, list_members};
+use crate::cluster::{MEMBER_TIMEOUT, MemberRequests as _, list_members};
 
 /// How often the members are listed again, which finds those that have returned or joined.
 const MEMBERS_AGE_MAX: Duration = Duration::from_secs(30);

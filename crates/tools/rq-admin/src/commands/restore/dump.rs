@@ -9,12 +9,12 @@ use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
 };
+use rq_text::command_line;
 
 use super::{objects::definitions_of_cluster, source::RestoreSource};
 use crate::{
     Context,
     backup::input::{BackupInput, Coverage},
-    command_line,
     files::unreadable,
 };
 

@@ -15,6 +15,7 @@ use rq_terminal::{
     results,
     terminal::warn,
 };
+use rq_text::counted;
 use serde_json::{Value, json};
 
 use super::{
@@ -33,7 +34,6 @@ use crate::{
     cli::RestoreFrom,
     cluster::list_members,
     commands::archive::{restore::ChosenPoint, tree_restore},
-    counted,
 };
 
 /// A table's row count in the backup and in the cluster. The outer `None` means that the table is missing, the inner
@@ -261,7 +261,7 @@ fn append_changes(
 /// Describes in one sentence what `restore run` would do.
 fn effect(coverage: &Coverage, nodes: usize, tables: usize, confirm: &str) -> String {
     let on = if nodes == 1 { "the only node".to_owned() } else { format!("all {nodes} nodes") };
-    let confirm = crate::command_line(&[confirm]);
+    let confirm = rq_text::command_line(&[confirm]);
     match (coverage, tables) {
         (Coverage::Database, 0) => format!("A restore would fill the empty database on {on}"),
         (Coverage::Database, _) => format!(

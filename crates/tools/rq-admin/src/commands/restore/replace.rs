@@ -6,7 +6,7 @@ use rq_api::{
     results::StatementResult,
 };
 use rq_client::{Client, Error, Upload};
-use rq_health::history::History;
+use rq_health::{Cluster, history::History};
 use rq_rows::migration::Refusal;
 use rq_sql::sqlite_messages;
 use rq_terminal::{
@@ -40,7 +40,7 @@ use crate::{
         schema_check::warn_about_schema,
     },
     cli::{Boot, RestoreFrom},
-    cluster::{Cluster, survey, wait_for_long_write},
+    cluster::{survey, wait_for_long_write},
     commands::archive::tree_restore,
     foreign_keys,
 };

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rq_api::params::{Level, Params};
 use rq_client::{Client, Statement};
+use rq_health::Member;
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, unless_stopped},
@@ -11,7 +12,7 @@ use rq_terminal::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{Member, survey_any_release};
+use crate::cluster::survey_any_release;
 
 /// How long the members may take to apply a change after the leader has.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(10 * 60);

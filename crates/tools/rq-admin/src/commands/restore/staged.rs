@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use rq_api::paths;
 use rq_client::{Client, Effect, Error, Request, Upload};
+use rq_health::Cluster;
 use rq_terminal::{failure::Failure, interruption::Cleanup};
 use serde::Deserialize;
 use tokio::{task::JoinHandle, time::sleep};
 
 use super::undo::UndoPlan;
-use crate::cluster::Cluster;
 
 /// The pause between renewals. The leader removes a file 30 seconds after the last one at the earliest.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(5);

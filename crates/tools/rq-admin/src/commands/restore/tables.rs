@@ -22,6 +22,7 @@ use rq_terminal::{
     status_line::Phase,
     terminal::warn,
 };
+use rq_text::counted;
 use serde_json::{Value, json};
 
 use super::{
@@ -34,7 +35,7 @@ use super::{
 };
 use crate::{
     Context, backup::leftovers::ScratchDirectory, blocking::in_thread, cli::RestoreFrom,
-    cluster::survey, counted,
+    cluster::survey,
 };
 
 /// A source as a local file, and what is to be restored from it.

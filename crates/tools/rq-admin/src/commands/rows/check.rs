@@ -9,6 +9,7 @@ use rq_rows::{
     number::{self, Mark},
 };
 use rq_terminal::failure::Failure;
+use rq_text::counted;
 
 use super::{
     dates::DateStats,
@@ -19,7 +20,6 @@ use super::{
     table::{Column, Kind, Origin, Table},
     walk::{Record, Walk},
 };
-use crate::counted;
 
 /// The number of rows in a preview.
 const PREVIEW_ROWS: usize = 5;

@@ -8,11 +8,9 @@ use rq_terminal::{
     failure::{Exit, Failure},
     progress::ProgressMode,
 };
+use rq_text::counted;
 
-use crate::{
-    cli::{self, Existing},
-    counted,
-};
+use crate::cli::{self, Existing};
 
 /// A file to import, with its format and options.
 #[derive(Clone, Debug)]

@@ -5,6 +5,7 @@ use rq_rows::{
     Format,
     number::{self, Mark},
 };
+use rq_text::command_line;
 
 use super::{
     dates::DateStats,
@@ -12,7 +13,6 @@ use super::{
     stats::{ColumnStats, Tally},
     table::{Column, Kind, Origin},
 };
-use crate::command_line;
 
 /// Common spellings of a missing value. Suggesting `--null` for any other text could discard data.
 const NULL_MARKERS: [&str; 10] =

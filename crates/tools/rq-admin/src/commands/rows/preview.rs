@@ -2,13 +2,13 @@
 
 use rq_client::Value;
 use rq_terminal::report::{Report, table};
+use rq_text::counted;
 use serde_json::{Map, Value as Json, json};
 
 use super::{
     check::Checked,
     table::{Column, Kind},
 };
-use crate::counted;
 
 /// Shows the first rows, and the CREATE TABLE statement if the table does not exist.
 pub(super) fn report(checked: &Checked, expects_existing: bool) -> Report {

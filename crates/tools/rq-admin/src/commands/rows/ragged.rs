@@ -1,8 +1,9 @@
 //! Implements `--ragged`: finds columns for the values beyond the header, and reports the rows of
 //! another length.
 
+use rq_text::counted;
+
 use super::table::Table;
-use crate::counted;
 
 /// The most values that a row may have. SQLite allows no more columns.
 const VALUES_MAX: usize = 2000;

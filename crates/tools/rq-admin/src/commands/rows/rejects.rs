@@ -8,10 +8,10 @@ use std::{
 
 use rq_rows::{FileFormat, Format, exact, number::Mark};
 use rq_terminal::failure::{Exit, Failure};
+use rq_text::counted;
 use serde_json::Value;
 
 use super::table::REASON;
-use crate::counted;
 
 /// The file for rejected rows. It is created when the first row is rejected.
 pub(super) struct Rejects {

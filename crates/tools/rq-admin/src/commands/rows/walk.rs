@@ -5,6 +5,7 @@ use std::{fs::File, io::Seek as _, sync::Arc};
 use rq_client::Value;
 use rq_rows::{FileError, Format, Reader, Row, exact};
 use rq_terminal::progress::{Progress, WithProgress};
+use rq_text::counted;
 
 use super::{
     header::{self, name},
@@ -12,7 +13,7 @@ use super::{
     ragged::RaggedRows,
     table::{Origin, REASON, Table},
 };
-use crate::{cli, counted};
+use crate::cli;
 
 /// How many rows are searched for a header.
 const HEADER_SEARCH_ROWS: usize = 20;

@@ -17,6 +17,7 @@ use rq_terminal::{
     interruption::{self, stopped, unless_stopped},
     terminal,
 };
+use rq_text::counted;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 use tokio::{net::TcpListener, time::timeout};
@@ -28,7 +29,7 @@ use self::{
 };
 use super::store::{blocking, location, open_at};
 use crate::{
-    Context, backup::encryptor::chosen_recipients, blocking::in_thread, cli::ArchiveWatch, counted,
+    Context, backup::encryptor::chosen_recipients, blocking::in_thread, cli::ArchiveWatch,
     location::refuse_scp_syntax,
 };
 

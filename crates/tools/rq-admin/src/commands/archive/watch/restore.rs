@@ -14,11 +14,11 @@ use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
 };
+use rq_text::command_line;
 
 use crate::{
     Context,
     backup::catalog,
-    command_line,
     commands::archive::{
         store::blocking,
         tree::ArchiveTree,

@@ -12,11 +12,12 @@ use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
 };
+use rq_text::command_line;
 
 use super::restore::unused_name;
 use crate::{
-    backup::catalog::whole_seconds, cli::StaleAction, command_line,
-    commands::archive::tree::ArchiveTree, files::unreadable,
+    backup::catalog::whole_seconds, cli::StaleAction, commands::archive::tree::ArchiveTree,
+    files::unreadable,
 };
 
 /// Compares the databases with their archives. Returns the origins of those that stay in place.

@@ -7,6 +7,7 @@ use rq_terminal::{
     failure::{Exit, Failure},
     report::Report,
 };
+use rq_text::command_line;
 use serde_json::json;
 
 use super::{
@@ -16,7 +17,6 @@ use super::{
 };
 use crate::{
     cli::Rehearse,
-    command_line,
     commands::{activity::format_seconds, comparison::report, history::text::quantity},
 };
 

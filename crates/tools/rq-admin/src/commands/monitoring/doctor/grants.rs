@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rq_client::Client;
-use rq_health::{Check, Problem, Severity};
+use rq_health::{Check, Cluster, Problem, Severity};
 use rq_sql::{
     grants::{ALL_TABLES, Grant},
     literal::quote_text,
@@ -12,7 +12,6 @@ use rq_terminal::{failure::Failure, results::first_column_texts};
 use serde_json::Value;
 
 use super::schema::read;
-use crate::cluster::Cluster;
 
 /// Reviews the users of the first member that has any grants. `status` reports members that differ.
 pub(super) async fn review(client: &Client, cluster: &Cluster) -> Vec<Problem> {

@@ -8,21 +8,16 @@ mod review;
 mod schema;
 
 use jiff::Timestamp;
-use rq_health::{Problem, history::History, warnings::WarningKind};
+use rq_health::{Check, Cluster, Problem, Severity, history::History, warnings::WarningKind};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Report,
 };
+use rq_text::counted;
 use serde_json::json;
 
 use super::status;
-use crate::{
-    Context,
-    cli::{Check, Doctor, Severity},
-    cluster::Cluster,
-    commands::backup::ReferenceBackup,
-    counted,
-};
+use crate::{Context, cli::Doctor, commands::backup::ReferenceBackup};
 
 /// `doctor`.
 ///

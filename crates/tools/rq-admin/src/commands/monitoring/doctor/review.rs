@@ -7,15 +7,11 @@ use rq_api::{
     duration::GoDuration,
     status::{VERIFIES_CLIENTS, friendly_bytes},
 };
-use rq_health::{FreePages, Problem, latency};
+use rq_health::{Check, Cluster, FreePages, MemberStatus, Problem, Severity, latency};
+use rq_text::counted;
 use serde_json::Value;
 
-use crate::{
-    cli::{Check, Severity},
-    cluster::{Cluster, MemberStatus},
-    commands::{members::forming, monitoring::status::age},
-    counted,
-};
+use crate::commands::{members::forming, monitoring::status::age};
 
 /// The free space below which a node refuses writes, unless `-limit-free-space` is changed.
 const FREE_BYTES_MIN: u64 = 64 << 20;
@@ -106,7 +102,7 @@ pub(super) fn profile_without_store(
     let profile = settings.profile.as_deref().filter(|_| settings.store.is_none())?;
     let archive = cluster.leader()?.state.as_ref().ok()?.archive.as_ref()?;
     let advice =
-        crate::command_line(&["rqctl", "profile", "set", profile, "--store", &archive.url]);
+        rq_text::command_line(&["rqctl", "profile", "set", profile, "--store", &archive.url]);
     Some(about_backups(
         format!("profile {profile} does not know where the archive is"),
         &advice,
@@ -249,7 +245,7 @@ fn certificates(reports: &Reports<'_>, now: Timestamp) -> Option<Problem> {
     });
     let days = ends.flatten().min()?.duration_since(now).as_hours() / 24;
     let what = format!("the first certificate expires in {}", counted(days, "day"));
-    if (i64::from(crate::cli::EXPIRY_DAYS)..NOTICE_DAYS).contains(&days) {
+    if (i64::from(rq_health::certificates::EXPIRY_DAYS)..NOTICE_DAYS).contains(&days) {
         let advice = "renew it: rqctl runbook certificates";
         return Some(Problem::new(what, advice).rated(Check::Certificates, Severity::Note));
     }
@@ -312,7 +308,7 @@ fn archive(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
     } else {
         format!("set -archive-proof-interval below {}", GoDuration::from(limit.max_age))
     };
-    let url = crate::command_line(&[&archive.url]);
+    let url = rq_text::command_line(&[&archive.url]);
     let advice = format!("{remedy}; to test it now: rqctl backup drill {url}");
     let mut tested = reports.latest("/archive/proof/time");
     if !lacks_space {

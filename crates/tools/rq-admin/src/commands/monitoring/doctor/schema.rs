@@ -52,7 +52,7 @@ async fn review_statistics(client: &Client, problems: &mut Vec<Problem>) -> Resu
         let Some(finding) = suspect.finding(&count) else { continue };
         // Every table lacks statistics between its first load and the next automatic optimize.
         let severity = if finding.is_outdated { Severity::Warning } else { Severity::Note };
-        let advice = crate::command_line(&["rqsh", "-c", finding.remedy.as_str()]);
+        let advice = rq_text::command_line(&["rqsh", "-c", finding.remedy.as_str()]);
         problems.push(Problem::new(finding.description, advice).rated(Check::Schema, severity));
     }
     Ok(())

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use rq_api::nodes::{Contact, Node};
-use rq_health::problems;
+use rq_health::{Member, MemberStatus, problems};
 use serde_json::Value;
 
 use super::*;
-use crate::cluster::{Member, MemberStatus};
 
 fn hours(hours: i64) -> Value {
     json!(Timestamp::now() + SignedDuration::from_hours(hours))

@@ -9,6 +9,7 @@ use std::time::Duration;
 use rq_api::{params::Params, results::Cell};
 use rq_archive::At;
 use rq_client::{Client, Request, Statement, StatusCode};
+use rq_health::{Cluster, MemberStatus};
 use rq_terminal::{
     failure::{Exit, Failure},
     results::first_rows,
@@ -27,7 +28,7 @@ use crate::{
     Context, Location,
     backup::encryptor::undo_recipients,
     cli::ArchiveUrl,
-    cluster::{Cluster, MemberStatus, wait_for_long_write},
+    cluster::wait_for_long_write,
     commands::{
         archive::{
             compare::hold_point,
@@ -449,7 +450,7 @@ fn require_consent_to_discard(context: &Context, name: &str, reason: &str) -> Re
     }
     let message = format!(
         "nothing was restored, because the current data could not be kept: {reason}; correct that, or discard the data with {}",
-        crate::command_line(&[format!("--confirm={name}{WITHOUT_UNDO}")])
+        rq_text::command_line(&[format!("--confirm={name}{WITHOUT_UNDO}")])
     );
     Err(Failure::new(Exit::Refused, message))
 }
