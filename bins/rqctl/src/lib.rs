@@ -19,7 +19,7 @@ mod jq;
 
 use std::{ffi::OsString, process::ExitCode};
 
-use rq_admin::{Context, cli::LogFormat, store_timeout};
+use rq_command::{Context, cli::LogFormat, store_timeout};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Format, versioned},
@@ -47,7 +47,7 @@ pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
     let cli = match parsed {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() && cli::asks_for_json(&words) => {
-            return fail(&Failure::new(Exit::Usage, rq_admin::cli::reason(&error)), true);
+            return fail(&Failure::new(Exit::Usage, rq_command::cli::reason(&error)), true);
         }
         Err(error) => {
             // A closed stream leaves nowhere to report the error.

@@ -6,8 +6,8 @@ use clap::{
     ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, ValueHint,
     error::{ContextKind, ContextValue, ErrorKind},
 };
-use rq_admin::cli::unless_accidental_help;
 use rq_client::Value;
+use rq_command::cli::unless_accidental_help;
 use rq_terminal::{
     level::ReadLevel,
     settings::{ForeignKeysFlag, Settings, duration},

@@ -3,9 +3,9 @@
 //! Only the end of a rebuild shows whether every child has its parent again. So the drop and the statements after it
 //! form one transaction, which fails if it leaves a new orphan.
 
-use rq_admin::foreign_keys::explain;
 use rq_api::results::Cell;
 use rq_client::Statement;
+use rq_command::foreign_keys::explain;
 use rq_sql::{
     classify::{Kind, kind},
     foreign_keys::{ENFORCE_EXCEPT_DROP, OrphanCheck, TableRemoval},

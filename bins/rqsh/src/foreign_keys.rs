@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use rq_admin::foreign_keys::{begin_review, refusal, schema_version};
 use rq_client::Statement;
+use rq_command::foreign_keys::{begin_review, refusal, schema_version};
 use rq_sql::{
     classify::{Kind, begins_with, kind, pragma_assignment},
     foreign_keys::{ENFORCE_EXCEPT_DROP, Review},
@@ -31,7 +31,9 @@ impl Shell {
     pub(crate) fn foreign_keys_choice(&self) -> Option<bool> {
         let pragma = self.session.pragmas.get("foreign_keys");
         let value = pragma.and_then(|pragma| pragma_assignment(&pragma.sql));
-        value.map(|(_, value)| rq_admin::foreign_keys::is_true(&value)).or(self.access.settings.fk)
+        value
+            .map(|(_, value)| rq_command::foreign_keys::is_true(&value))
+            .or(self.access.settings.fk)
     }
 
     /// Returns the review, with a schema that is recent enough for these statements. Returns `None` if they need none.

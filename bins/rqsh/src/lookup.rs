@@ -156,7 +156,7 @@ impl Shell {
             explained.push_str(&self.schema.get().foreign_keys_of(text));
         }
         if let Some(advice) =
-            rq_admin::foreign_keys::advice(self.session.foreign_keys.pragma, message)
+            rq_command::foreign_keys::advice(self.session.foreign_keys.pragma, message)
         {
             explained.push_str(&format!("\n{advice}"));
         }

@@ -1,6 +1,5 @@
 //! Sends statements to the read or write endpoint and prints their results.
 
-use rq_admin::foreign_keys::explain;
 use rq_api::rqlite_messages;
 use rq_api::{
     error::Code,
@@ -9,6 +8,7 @@ use rq_api::{
     results::stream::ResultEnd,
 };
 use rq_client::{Effect, Statement};
+use rq_command::foreign_keys::explain;
 use rq_sql::classify::{Kind, kind};
 use rq_terminal::{
     failure::{Exit, Failure},

@@ -3,11 +3,11 @@
 use std::{env, ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{ArgAction, CommandFactory as _, Parser};
-use rq_admin::cli::unless_accidental_help;
 use rq_terminal::settings::Settings;
 
 use crate::{cli::Cli, output::mode::Mode};
 use rq_api::params::percent_encode;
+use rq_command::cli::unless_accidental_help;
 
 /// The program name that turns the emulation on.
 const NAME: &str = "rqlite";

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, time::Instant};
 
-use rq_admin::foreign_keys::SchemaVersion;
 use rq_client::Statement;
+use rq_command::foreign_keys::SchemaVersion;
 use rq_sql::foreign_keys::Review;
 
 use crate::{parameters::Parameters, sql};

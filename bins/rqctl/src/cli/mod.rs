@@ -14,10 +14,13 @@ use clap::{
     builder::PossibleValuesParser, error::ErrorKind,
 };
 use rq_admin::cli::{
-    Archive, Backup, Batch, Boot, Diff, Doctor, GlobalOptions, Health, History, Leader, Load, Node,
-    Query, Rehearse, Restore, Shrink, Snapshot, Status, Store, Transaction, Undo,
+    Batch, Diff, Doctor, Health, History, Leader, Node, Query, Rehearse, Shrink, Snapshot, Status,
+    Transaction, Undo,
 };
 use rq_app::cli::{App, Mount};
+use rq_command::cli::GlobalOptions;
+use rq_import::cli::Load;
+use rq_recovery::cli::{Archive, Backup, Boot, Restore, Store};
 use rq_terminal::{level::ReadLevel, terminal::colours};
 
 use crate::manual::{PageOrWord, runbook_names};
@@ -252,7 +255,7 @@ pub enum Profile {
         fk: rq_terminal::settings::ForeignKeysFlag,
         /// Object store, like `s3://BUCKET/PREFIX?endpoint=URL`. Its parameters apply to all URLs in that bucket, and the
         /// archive commands use it when the cluster reports no archive
-        #[arg(long, value_name = "URL", value_parser = rq_admin::cli::parse_store)]
+        #[arg(long, value_name = "URL", value_parser = rq_recovery::cli::parse_store)]
         store: Option<String>,
         /// Encrypt backups to this age public key, or to the keys in this file; may be repeated
         #[arg(long, value_name = "RECIPIENT", value_delimiter = ',')]
@@ -328,8 +331,8 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Err
         // These commands print documentation, so people try them under `help`.
         words.remove(1);
     }
-    rq_admin::cli::attach_compress_value(&mut words);
-    rq_admin::cli::protect_leading_comment(&mut words);
+    rq_command::cli::attach_compress_value(&mut words);
+    rq_command::cli::protect_leading_comment(&mut words);
     let error = match Cli::try_parse_from(&words) {
         // clap cannot make one global flag require another across a subcommand.
         Ok(cli)
@@ -341,7 +344,7 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Err
         }
         Ok(cli) => return Ok(cli),
         Err(error) if error.use_stderr() => error,
-        Err(help) => match rq_admin::cli::unless_accidental_help(help, command(), &words) {
+        Err(help) => match rq_command::cli::unless_accidental_help(help, command(), &words) {
             mistake if mistake.use_stderr() => return Err(mistake),
             help => help,
         },

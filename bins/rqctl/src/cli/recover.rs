@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
-use rq_admin::Location;
+use rq_command::Location;
 
 use crate::data_directory::EntryId;
 

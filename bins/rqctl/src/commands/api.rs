@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use rq_admin::Context;
 use rq_client::{Effect, Method, Request, Upload};
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::{StandardInput, print, printable},

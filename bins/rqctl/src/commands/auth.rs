@@ -1,8 +1,8 @@
 //! `auth`: checks permissions, and manages passwords in the keyring.
 
-use rq_admin::Context;
 use rq_api::{headers, paths};
 use rq_client::{Client, Effect, Method, Options, Request};
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     keyring,

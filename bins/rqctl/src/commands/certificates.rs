@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},

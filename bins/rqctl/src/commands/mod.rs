@@ -16,23 +16,28 @@ mod version;
 mod void;
 
 use rq_admin::{
-    Context,
-    cli::{Archive, History, HistoryCommand, Leader, Node, Query, Restore, Snapshot, Transaction},
+    cli::{History, HistoryCommand, Leader, Node, Query, Snapshot, Transaction},
     commands::{
         activity::query,
-        archive,
-        backup::{self, store},
         batch,
         comparison::{diff, rehearse},
         history,
         maintenance::{snapshot, transaction},
         members::{leader, node},
         monitoring::{diag, doctor, health, status, tls},
-        restore::{plan, replace},
-        rows, shrink,
+        shrink,
     },
 };
 use rq_app::cli::App;
+use rq_command::Context;
+use rq_recovery::{
+    cli::{Archive, Restore},
+    commands::{
+        archive,
+        backup::{self, store},
+        restore::{plan, replace},
+    },
+};
 use rq_terminal::{failure::Failure, interruption, signals, terminal};
 
 use crate::{
@@ -182,7 +187,7 @@ async fn dispatch(context: &Context, command: Command) -> Result<u8, Failure> {
             diag::bundle(context, &file, force).await
         }
         Command::Load(args) => match &args.table {
-            Some(table) => rows::load(context, &args.file, table, &args.rows).await,
+            Some(table) => rq_import::load(context, &args.file, table, &args.rows).await,
             None => replace::load(context, &args.file, args.rows.fk).await,
         },
         Command::Runbook { name } => manual::runbook(context, name.as_deref()),

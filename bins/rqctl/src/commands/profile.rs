@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf, absolute};
 
-use rq_admin::Context;
 use rq_api::params::Level;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     profile::Profiles,

@@ -8,13 +8,11 @@ use std::{
     process::Command,
 };
 
-use rq_admin::{
-    Context, Location,
-    commands::{
-        archive::compare::{self, History, LogPosition},
-        backup::ReferenceBackup,
-        members::repair,
-    },
+use rq_admin::commands::members::repair;
+use rq_command::{Context, Location};
+use rq_recovery::commands::{
+    archive::compare::{self, History, LogPosition},
+    backup::ReferenceBackup,
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -315,7 +313,7 @@ fn beside(directory: &Path) -> Result<PathBuf, Failure> {
 /// Makes the safety copy of a data directory.
 fn keep(context: &Context, directory: &Path, copy: &Path) -> Result<(), Failure> {
     let mut progress = Progress::begin("copying", None, context.progress());
-    rq_admin::backup::directory::copy(directory, copy, &mut progress).map_err(|error| {
+    rq_recovery::backup::directory::copy(directory, copy, &mut progress).map_err(|error| {
         let message = format!(
             "{} was not copied to {}, and nothing was changed: {error}. Choose another location with --copy-to, \
              or use --no-copy",

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_sql::grants::{ALL_TABLES, Grant, TableGrants};
 use rq_terminal::{
     failure::{Exit, Failure},

@@ -1,6 +1,6 @@
 //! `version`: prints the versions of this program and of a node.
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_terminal::{failure::Failure, report::Report};
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-pub(crate) use rq_admin::files::{PUBLIC, SECRET, create, failed, refuse_existing, replace};
+pub(crate) use rq_command::files::{PUBLIC, SECRET, create, failed, refuse_existing, replace};
 use rq_terminal::failure::{Exit, Failure};
 
 /// The name of a node's configuration file in its host directory.

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use clap::{Arg, Args, FromArgMatches as _};
-use rq_admin::{
+use rq_command::{
     Context, ShellSession,
     cli::{GlobalOptions, attach_compress_value, reason, unless_accidental_help},
     store_timeout,

@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 use clap::Args;
 use rq_admin::{
-    cli::{BackupCreate, BackupFileFormat, Boot, Health, Leader, Load, Node, RestoreFrom, Status},
+    cli::{Health, Leader, Node, Status},
     commands,
 };
 use rq_api::{
@@ -12,6 +12,8 @@ use rq_api::{
     paths,
 };
 use rq_client::{Client, Request, Upload};
+use rq_import::cli::Load;
+use rq_recovery::cli::{BackupCreate, BackupFileFormat, Boot, RestoreFrom};
 use rq_terminal::{
     failure::{Exit, Failure},
     status_line::StatusLine,

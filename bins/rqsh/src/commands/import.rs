@@ -1,10 +1,10 @@
 //! `.import`: inserts the rows of a file into a table, like `rqctl load --table`.
 
 use clap::Args;
-use rq_admin::{
-    Location,
-    cli::{GlobalOptions, RowFormat, Rows},
-    commands::rows,
+use rq_command::{Location, cli::GlobalOptions};
+use rq_import::{
+    self,
+    cli::{RowFormat, Rows},
 };
 use rq_terminal::failure::Failure;
 

@@ -1,6 +1,6 @@
 //! Dispatches the subcommands of `app`.
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_terminal::failure::Failure;
 
 use crate::{cli::App, data};

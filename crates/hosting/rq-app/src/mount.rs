@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_directory_host::HostOptions;
 use rq_mount::Options;
 use rq_supervisor::{CommandOptions, ErrorKind, PasswordSource};

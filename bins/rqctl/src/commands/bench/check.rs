@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Report,

@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_admin::Context;
 use rq_client::Client;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Format, versioned},

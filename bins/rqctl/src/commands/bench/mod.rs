@@ -17,8 +17,8 @@ mod script;
 mod tally;
 mod workload;
 
-use rq_admin::{Context, rqlite::RqliteNode};
 use rq_client::{Client, Request, StatusCode};
+use rq_command::{Context, rqlite::RqliteNode};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption, terminal,

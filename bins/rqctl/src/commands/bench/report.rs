@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, thread};
 
 use jiff::Timestamp;
-use rq_admin::cluster::survey;
 use rq_client::Client;
+use rq_command::survey::survey;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption,

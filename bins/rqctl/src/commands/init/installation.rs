@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use rq_admin::unit_file;
+use rq_command::unit_file;
 use rq_terminal::{
     failure::{Exit, Failure},
     profile::Profiles,

@@ -19,8 +19,9 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use rq_admin::{Context, commands::members::forming};
+use rq_admin::commands::members::forming;
 use rq_blob::OpenError;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     profile::Profiles,

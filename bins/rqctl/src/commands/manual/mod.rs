@@ -4,7 +4,7 @@ mod names;
 
 use std::fmt::Write as _;
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Format, Report},

@@ -14,11 +14,9 @@ use ratatui::{
     DefaultTerminal,
     crossterm::event::{self, Event},
 };
-use rq_admin::{
-    Context,
-    commands::activity::{sample::Sample, statements},
-};
+use rq_admin::commands::activity::{sample::Sample, statements};
 use rq_client::Client;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, unless_stopped},

@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand, ValueHint};
-use rq_admin::{Location, cli::RecoveryTarget};
+use rq_command::Location;
 use rq_mount_protocol::{
     directory::{SIZE_LIMITS, parse_name},
     patterns::check_pattern,
 };
+use rq_recovery::cli::RecoveryTarget;
 
 /// The subcommands of `rqctl app` that need no mount.
 #[derive(Clone, Debug, Subcommand)]

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_compose::{
     Deployment, Docker, Instance, OriginalContainers,
     images::{self, Refresh},

@@ -1,10 +1,11 @@
 //! `app create`: copies a local directory into the cluster, and moves the original aside.
 
-use rq_admin::{Context, backup::catalog};
 use rq_api::status::friendly_bytes;
+use rq_command::Context;
 use rq_compose::{Instance, OriginalContainers, Project};
 use rq_health::applications::host_subcommand;
 use rq_mount_protocol::directory::{AdminAction, Description, Inode, Publication, ROOT};
+use rq_recovery::backup::catalog;
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, unless_stopped},

@@ -9,17 +9,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_admin::{
-    Context,
-    commands::restore::undo::{SavedData, UndoPlan},
-};
 use rq_client::{Effect, Request, StatusCode};
+use rq_command::Context;
 use rq_compose::{
     DataLayout, Deployment, Docker, Instance, Project,
     images::{self, Refresh},
     inventory,
 };
 use rq_mount_protocol::directory::{AdminAction, DeploymentChange, DeploymentRecord};
+use rq_recovery::commands::restore::undo::{SavedData, UndoPlan};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, unless_stopped},

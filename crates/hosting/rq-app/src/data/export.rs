@@ -14,8 +14,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_admin::Context;
 use rq_blob::{AtomicFile, TemporaryName};
+use rq_command::Context;
 use rq_mount_protocol::directory::{FileRange, FileType, Inode, ROOT};
 use rq_terminal::{failure::Failure, interruption, progress::Progress, terminal::warn};
 use rustix::{

@@ -1,7 +1,8 @@
 //! `app list`: shows the applications, their hosts and their space.
 
-use rq_admin::{Context, cluster::survey, commands::monitoring::status::application_table};
+use rq_admin::commands::monitoring::status::application_table;
 use rq_api::status::friendly_bytes;
+use rq_command::{Context, survey::survey};
 use rq_health::applications;
 use rq_terminal::{
     failure::{Exit, Failure},

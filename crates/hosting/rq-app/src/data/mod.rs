@@ -26,8 +26,8 @@ mod wal_space;
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use rq_admin::Context;
 use rq_api::status::friendly_bytes;
+use rq_command::Context;
 use rq_mount_protocol::directory::{AdminAction, FileType};
 use rq_terminal::{failure::Failure, terminal::Danger};
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! `app set-local`: shows and replaces the patterns of the paths that stay on the host.
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_mount_protocol::directory::{AdminAction, PatternChange};
 use rq_terminal::{
     failure::{Exit, Failure},

@@ -2,8 +2,8 @@
 
 use std::{cell::Cell, time::Duration};
 
-use rq_admin::{Context, cluster::require_supported_node};
 use rq_client::{Client, Effect, Request};
+use rq_command::{Context, survey::require_supported_node};
 use rq_mount_protocol::{
     Message as _,
     directory::{

@@ -1,10 +1,8 @@
 //! `app restore`: stages an earlier state, stops the application, keeps its current state, and swaps the two.
 
-use rq_admin::{
-    Context,
-    commands::restore::undo::{SavedData, UndoPlan},
-};
+use rq_command::Context;
 use rq_mount_protocol::directory::{AdminAction, Publication};
+use rq_recovery::commands::restore::undo::{SavedData, UndoPlan};
 use rq_terminal::{
     failure::Failure,
     interruption::{self, unless_stopped},

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use rq_admin::{Context, cluster::survey};
+use rq_command::{Context, survey::survey};
 use rq_compose::{DataLayout, Deployment};
 use rq_health::applications::{self, ApplicationState};
 use rq_mount_protocol::directory::{

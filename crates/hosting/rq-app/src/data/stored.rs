@@ -5,14 +5,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_admin::{
-    Context,
-    backup::{catalog, integrity::check_integrity, leftovers::ScratchDirectory},
-    commands::restore::fetch::fetch_database,
-};
+use rq_command::Context;
 use rq_mount_protocol::{
     directory::{APPLICATION_ID, CHUNK_BYTES, Entry, FORMAT_VERSION, FileRange, FileType, Inode},
     sqlite_files::{Repair, Repairs, may_need_repair, ranges_to_examine},
+};
+use rq_recovery::{
+    backup::{catalog, integrity::check_integrity, leftovers::ScratchDirectory},
+    commands::restore::fetch::fetch_database,
 };
 use rq_sql::{Column, End, ErrorKind, ResultSink, Rights, SinkError, Statement, Value, ValueRef};
 use rq_sqlite::{Query, Readers};

@@ -2,12 +2,9 @@
 
 use std::{pin::pin, time::Duration};
 
-use rq_admin::{
-    Context,
-    cluster::survey,
-    commands::restore::undo::{SavedData, UndoPlan},
-};
+use rq_command::{Context, survey::survey};
 use rq_mount_protocol::directory::{AdminAction, Description, DirectoryOutcome};
+use rq_recovery::commands::restore::undo::{SavedData, UndoPlan};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption,

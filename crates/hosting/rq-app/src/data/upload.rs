@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rq_admin::Context;
+use rq_command::Context;
 use rq_mount_protocol::{
     Message,
     directory::{

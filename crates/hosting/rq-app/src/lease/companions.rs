@@ -1,7 +1,7 @@
 //! Warns when a handover parts Compose projects that share a Docker network, and says how to bring them together.
 
-use rq_admin::{Context, cluster::survey};
 use rq_client::Client;
+use rq_command::{Context, survey::survey};
 use rq_health::applications;
 use rq_mount_protocol::ApplicationStatus;
 use rq_terminal::terminal::warn;

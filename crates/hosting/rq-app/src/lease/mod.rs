@@ -4,11 +4,11 @@ mod companions;
 
 use std::time::Duration;
 
-use rq_admin::{
-    Context,
-    cluster::{require_supported_node, survey},
-};
 use rq_client::{Client, Request};
+use rq_command::{
+    Context,
+    survey::{require_supported_node, survey},
+};
 use rq_health::applications;
 use rq_mount_protocol::{ApplicationState, ApplicationStatus, Control};
 use rq_supervisor::{ErrorKind, cluster::operations};

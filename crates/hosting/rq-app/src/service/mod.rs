@@ -6,8 +6,8 @@ mod unit;
 use std::{env, ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Args as _, Command, Subcommand as _};
-use rq_admin::{Context, cli::GlobalOptions, cluster, files};
 use rq_client::Client;
+use rq_command::{Context, cli::GlobalOptions, files, survey::survey};
 use rq_health::applications::{self, ApplicationState, ApplicationStatus};
 use rq_supervisor::ErrorKind;
 use rq_terminal::{
@@ -243,7 +243,7 @@ pub(super) async fn disable(context: &Context, name: &str) -> Result<(), Failure
 
 /// The application as the leader reports it; `None` without a leader.
 async fn find_application(client: &Client, name: &str) -> Option<ApplicationStatus> {
-    let cluster = cluster::survey(client).await.ok()?;
+    let cluster = survey(client).await.ok()?;
     applications::list(&cluster).into_iter().find(|application| application.name == name)
 }
 

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use rq_admin::{files, unit_file::word};
+use rq_command::{files, unit_file::word};
 use rq_terminal::failure::{Exit, Failure};
 
 /// Begins every unit that `app enable` has written.

@@ -3,9 +3,8 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, ValueHint};
+use rq_command::cli::CronOptions;
 use rq_terminal::settings::{ForeignKeysFlag, duration};
-
-use super::cron::CronOptions;
 
 /// The arguments of `batch`.
 #[derive(Args, Clone, Debug)]

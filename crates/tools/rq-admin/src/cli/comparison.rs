@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{ArgAction, Args, ValueHint, builder::BoolishValueParser};
+use rq_command::Location;
+use rq_recovery::cli::RecoveryTarget;
 use rq_terminal::settings::ForeignKeysFlag;
-
-use super::target::RecoveryTarget;
-use crate::Location;
 
 /// The arguments of `diff`.
 #[derive(Args, Clone, Debug)]

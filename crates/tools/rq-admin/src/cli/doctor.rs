@@ -6,11 +6,10 @@ use clap::{
     Args, ValueHint,
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
 };
+use rq_command::Location;
 use rq_health::{Check, Severity};
 use rq_terminal::settings::duration;
 use serde::de::DeserializeOwned;
-
-use crate::Location;
 
 /// The arguments of `rqctl doctor`.
 #[derive(Args, Clone, Debug)]

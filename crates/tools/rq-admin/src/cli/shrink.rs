@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use clap::Args;
+use rq_command::cli::CronOptions;
 use rq_terminal::settings::duration;
-
-use super::cron::CronOptions;
 
 /// The arguments of `shrink`.
 #[derive(Args, Clone, Debug)]

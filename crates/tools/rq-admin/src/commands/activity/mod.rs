@@ -8,11 +8,10 @@ pub mod statements;
 
 use futures_util::future::join_all;
 use rq_client::{Client, Request};
+use rq_command::survey::{MEMBER_TIMEOUT, MemberRequests as _};
 use rq_health::Cluster;
 use rq_terminal::failure::{Exit, Failure};
 use serde::de::DeserializeOwned;
-
-use crate::cluster::{MEMBER_TIMEOUT, MemberRequests as _};
 
 /// What one member has reported.
 pub(crate) struct MemberReport<T> {

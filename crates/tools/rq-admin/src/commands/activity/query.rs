@@ -5,6 +5,10 @@ use rq_api::{
     paths,
 };
 use rq_client::{Client, Error, Method, Request, Upload};
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, MemberRequests as _, list_members},
+};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Format, Report, table, table_without},
@@ -13,11 +17,7 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{MemberReport, Reports, format_seconds, running, statements};
-use crate::{
-    Context,
-    cli::Query,
-    cluster::{ClusterRequests as _, MemberRequests as _, list_members},
-};
+use crate::cli::Query;
 
 /// The default number of statements in a table.
 const TABLE_STATEMENTS: usize = 20;

@@ -10,6 +10,7 @@ use std::{
 };
 
 use rq_api::params::Level;
+use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::stopped,
@@ -24,11 +25,11 @@ use super::{
     position::{KeyRange, Position},
     queries::{QUERY_TIMEOUT, Queries},
 };
+use crate::cli::Batch;
 use crate::commands::paced::{
     connection::{Connection, RequestError, integer},
     pace::{BatchCost, BatchSize, DEFAULT_BATCH_TIME, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
 };
-use crate::{Context, cli::Batch};
 
 const DEFAULT_ROWS_MAX: u32 = 20_000;
 const LAG_POLL_INTERVAL: Duration = Duration::from_millis(100);

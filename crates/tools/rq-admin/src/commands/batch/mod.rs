@@ -22,6 +22,11 @@ mod steps;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use rq_command::{
+    Context,
+    cron::{self, JobOutput},
+    survey::wait_for_long_write,
+};
 use rq_sql::batch::BatchStatement;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -31,13 +36,8 @@ use rq_terminal::{
 };
 
 use self::{job::Job, plan::Plan, recorded::RecordedJob};
+use crate::cli::Batch;
 use crate::commands::paced::{connection::Connection, pace::Retries};
-use crate::{
-    Context,
-    cli::Batch,
-    cluster::wait_for_long_write,
-    commands::cron::{self, JobOutput},
-};
 
 const GAUGES: [(&str, &str); 3] = [
     ("last_success_timestamp_seconds", "Unix time at which the last successful run ended."),

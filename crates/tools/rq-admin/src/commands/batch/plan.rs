@@ -1,6 +1,8 @@
 //! Checks a statement against the cluster's schema, and finds the range of keys that it changes.
 
 use rq_api::results::Cell;
+use rq_command::{Context, foreign_keys};
+use rq_recovery::commands::restore::objects::definitions;
 use rq_sql::{
     batch::{self, BatchStatement, Equivalence, ROWID_NAMES},
     literal::quote_text,
@@ -19,14 +21,11 @@ use super::{
     row_ids,
 };
 use crate::{
-    Context,
     cli::Batch,
     commands::{
         history::text::quantity,
         paced::connection::{Connection, RequestError, Rows, integer, unexpected_response},
-        restore::objects::definitions,
     },
-    foreign_keys,
 };
 
 pub(super) const SCHEMA_VERSION: &str = "PRAGMA schema_version";

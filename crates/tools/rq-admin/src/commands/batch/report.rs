@@ -1,5 +1,6 @@
 //! Reports a plan or a run, with the commands that continue and undo the job.
 
+use rq_command::survey::{MEMBER_TIMEOUT, survey};
 use rq_health::FreePages;
 use rq_sql::batch::marker;
 use rq_terminal::{
@@ -17,10 +18,7 @@ use super::{
     recorded::RecordedJob,
     source,
 };
-use crate::{
-    cluster::{MEMBER_TIMEOUT, survey},
-    commands::history::text::{grouped, quantity},
-};
+use crate::commands::history::text::{grouped, quantity};
 
 /// From about this many rows on, an undo exceeds the limits of a node with 512 MiB.
 const LARGE_UNDO_ROWS: u64 = 500_000;

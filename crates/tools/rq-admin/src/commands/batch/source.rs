@@ -2,15 +2,15 @@
 
 use std::{io::Read as _, path::Path};
 
+use rq_command::{Context, Location};
+use rq_recovery::{
+    backup::{input::BackupInput, inspector::Kind},
+    commands::restore::up_section::without_down_sections,
+};
 use rq_sql::split::HiddenLineDetector;
 use rq_terminal::failure::{Exit, Failure};
 
-use crate::{
-    Context, Location,
-    backup::{input::BackupInput, inspector::Kind},
-    cli::Batch,
-    commands::restore::up_section::without_down_sections,
-};
+use crate::cli::Batch;
 
 /// Every batch carries the statement, so a longer one is of no use.
 const STATEMENT_BYTES_MAX: u64 = 16 << 20;

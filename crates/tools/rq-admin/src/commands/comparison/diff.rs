@@ -8,6 +8,15 @@ use std::{
     time::SystemTime,
 };
 
+use rq_command::{Context, Location, blocking::in_thread, files::unreadable};
+use rq_recovery::{
+    backup::{integrity::scratch, leftovers::ScratchDirectory},
+    cli::RecoveryTarget,
+    commands::{
+        archive::store::location,
+        restore::{fetch::fetch_database, source::RestoreSource},
+    },
+};
 use rq_sqlite::{Comparison, DiffError, Difference};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -18,17 +27,7 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{report, rows};
-use crate::{
-    Context, Location,
-    backup::{integrity::scratch, leftovers::ScratchDirectory},
-    blocking::in_thread,
-    cli::{Diff, RecoveryTarget},
-    commands::{
-        archive::store::location,
-        restore::{fetch::fetch_database, source::RestoreSource},
-    },
-    files::unreadable,
-};
+use crate::cli::Diff;
 
 /// The word that names the cluster as a side.
 const CLUSTER: &str = "cluster";

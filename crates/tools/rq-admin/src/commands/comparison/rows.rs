@@ -2,6 +2,7 @@
 
 use std::io::{BufWriter, Write as _};
 
+use rq_command::Context;
 use rq_history::document::RowDocument;
 use rq_sqlite::{Comparison, DiffError, Difference};
 use rq_terminal::{
@@ -11,7 +12,7 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use crate::{Context, commands::history::text};
+use crate::commands::history::text;
 
 /// Rejects the output formats that cannot be streamed.
 pub(super) fn check_format(context: &Context) -> Result<(), Failure> {

@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
+use rq_command::Context;
 use rq_history::{
     WriteId,
     document::{Criteria, Refusal, UndoReport, UndoRequest},
 };
+use rq_recovery::commands::archive::store;
 use rq_sql::schema::{VirtualTables, is_migration_journal};
 use rq_text::command_line;
 use rq_undo::plan::advice::{Purpose, Way};
 
 use super::text;
-use crate::{Context, commands::archive::store};
 
 /// How long a refusal waits for the archive.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(10);

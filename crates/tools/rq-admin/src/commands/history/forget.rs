@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use rq_api::paths;
 use rq_client::{Effect, Error, Request};
+use rq_command::Context;
 use rq_history::document::{Criteria, ForgetRequest};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -10,7 +11,7 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use crate::{Context, cli::HistoryList};
+use crate::cli::HistoryList;
 
 /// Where the values of forgotten writes may still be found.
 const REMAINING_COPIES: [&str; 4] = [

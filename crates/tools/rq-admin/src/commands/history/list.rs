@@ -2,6 +2,7 @@
 
 use rq_api::paths::{self, encode_node_id as percent_encode};
 use rq_client::{Client, Request};
+use rq_command::Context;
 use rq_history::{
     WriteId,
     document::{Criteria, WriteList},
@@ -15,7 +16,6 @@ use serde_json::json;
 
 use super::{forget::forget, text};
 use crate::{
-    Context,
     cli::{History, HistoryCommand, HistoryList},
     commands::monitoring::status::age,
 };

@@ -10,10 +10,12 @@ use std::{
 
 use rq_api::{params::Params, paths};
 use rq_client::{Client, Effect, Error, Request, Response};
+use rq_command::{Context, survey::wait_for_long_write};
 use rq_history::{
     WriteId,
     document::{UndoOutcome, UndoReport, UndoRequest},
 };
+use rq_recovery::commands::restore::objects::definitions_of_cluster;
 use rq_sql::schema::VirtualTables;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -25,10 +27,7 @@ use rq_undo::plan::advice::ways;
 use serde_json::json;
 
 use super::{advice::explain, text};
-use crate::{
-    Context, cli::Undo, cluster::wait_for_long_write,
-    commands::restore::objects::definitions_of_cluster,
-};
+use crate::cli::Undo;
 
 /// How long the leader may work on a request without sending anything.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60 * 60);

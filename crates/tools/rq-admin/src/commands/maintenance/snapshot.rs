@@ -2,13 +2,12 @@
 
 use rq_api::paths;
 use rq_client::Client;
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, MemberRequests as _, list_members, wait_for_long_write},
+};
 use rq_terminal::failure::Failure;
 use serde_json::json;
-
-use crate::{
-    Context,
-    cluster::{ClusterRequests as _, MemberRequests as _, list_members, wait_for_long_write},
-};
 
 /// Returns a client for the named node, or else for a host that is ready.
 async fn client(context: &Context, node: Option<&str>) -> Result<Client, Failure> {

@@ -10,6 +10,10 @@ use rq_api::{
     bodies::{OpenTransaction, OpenTransactions},
     paths,
 };
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, list_members},
+};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table_without},
@@ -19,9 +23,7 @@ use rq_text::counted;
 use serde_json::json;
 
 use crate::{
-    Context,
     cli::Transaction,
-    cluster::{ClusterRequests as _, list_members},
     commands::activity::{MemberReport, Reports},
 };
 

@@ -7,6 +7,10 @@ use rq_api::{
     status::{Status, VERIFIES_CLIENTS},
 };
 use rq_client::Client;
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, MemberRequests as _, list_current, list_members, survey},
+};
 use rq_health::Cluster;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -18,10 +22,6 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::membership::POLL_INTERVAL;
-use crate::{
-    Context,
-    cluster::{ClusterRequests as _, MemberRequests as _, list_current, list_members, survey},
-};
 
 /// `node add`.
 pub(super) async fn add(

@@ -5,6 +5,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use rq_api::membership::{HOLD_MS_MAX, MemberAction};
 use rq_client::Client;
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, survey},
+};
 use rq_health::{Cluster, ImpairmentKind, Member};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -20,10 +24,6 @@ use super::{
     leader,
     membership::{POLL_INTERVAL, last_copy_of_history, quorum_advice},
     rating::{Attempt, RatedCluster, holds_unsupported, until_current},
-};
-use crate::{
-    Context,
-    cluster::{ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, survey},
 };
 
 /// How long to wait for the node's open transactions to end. Clients may keep beginning new ones.

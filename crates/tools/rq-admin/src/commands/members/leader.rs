@@ -4,6 +4,12 @@ use std::time::{Duration, Instant};
 
 use rq_api::paths;
 use rq_client::Client;
+use rq_command::{
+    Context,
+    survey::{
+        ClusterRequests as _, MemberRequests as _, list_current, list_members, survey_current,
+    },
+};
 use rq_health::{Cluster, LAG_ALLOWED, Member};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -13,12 +19,7 @@ use rq_terminal::{
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::{
-    Context, cli,
-    cluster::{
-        ClusterRequests as _, MemberRequests as _, list_current, list_members, survey_current,
-    },
-};
+use crate::cli;
 
 /// How long to wait for the new leader to become known. rqlite responds before the election has finished.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);

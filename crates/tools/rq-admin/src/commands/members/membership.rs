@@ -4,6 +4,10 @@ use std::time::Duration;
 
 use rq_api::params::Params;
 use rq_client::Client;
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, MemberRequests as _, list_current},
+};
 use rq_health::{Cluster, Member, Votes, links::Links};
 use rq_history::status::HistoryStatus;
 use rq_terminal::{
@@ -13,11 +17,7 @@ use rq_terminal::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::{
-    Context,
-    cli::NodeState,
-    cluster::{ClusterRequests as _, MemberRequests as _, list_current},
-};
+use crate::cli::NodeState;
 
 /// The polling interval while waiting for a state.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -14,17 +14,17 @@ use super::{
     rating::until_current,
     remove, roll, vote,
 };
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, list_current, survey_current},
+};
 use rq_health::{Cluster, Member};
 use rq_terminal::{
     failure::Failure,
     report::{Format, Report, table},
 };
 
-use crate::{
-    Context,
-    cli::{Node, NodeState},
-    cluster::{ClusterRequests as _, list_current, survey_current},
-};
+use crate::cli::{Node, NodeState};
 
 /// The default timeout for a node to reach a state.
 const STATE_TIMEOUT: Duration = Duration::from_secs(5 * 60);

@@ -12,16 +12,16 @@ use rq_api::{
     paths,
 };
 use rq_client::{Client, Error, Request};
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, MemberRequests as _, survey_current, wait_for_long_write},
+};
 use rq_health::{Cluster, Member};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::leader;
-use crate::{
-    Context,
-    cluster::{ClusterRequests as _, MemberRequests as _, survey_current, wait_for_long_write},
-};
 
 /// How long to wait for an election or for another change to finish before rating.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rq_api::membership::MemberAction;
 use rq_client::Client;
+use rq_command::{Context, survey::ClusterRequests as _};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::json;
 
@@ -12,7 +13,7 @@ use super::{
     membership::{danger_of_losing, last_copy_of_history, quorum_advice, reject_address, wait},
     rating::{Attempt, RatedCluster},
 };
-use crate::{Context, cli::NodeState, cluster::ClusterRequests as _};
+use crate::cli::NodeState;
 
 /// How long to wait for a removal to become visible.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -2,17 +2,16 @@
 
 use rq_api::{error::Code, paths};
 use rq_client::{Client, Error};
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, MemberRequests as _, survey},
+};
 use rq_health::{ImpairmentKind, MemberStatus};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::{Danger, warn},
 };
 use serde_json::json;
-
-use crate::{
-    Context,
-    cluster::{ClusterRequests as _, MemberRequests as _, survey},
-};
 
 /// `recover skip`. One node is enough: the others follow it.
 #[crate::boxed(?Send)]

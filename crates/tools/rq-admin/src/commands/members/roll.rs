@@ -4,6 +4,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use rq_api::{duration::GoDuration, membership::MemberAction, params::Params};
 use rq_client::Client;
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, survey},
+};
 use rq_health::{Cluster, Member};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -24,11 +28,7 @@ use super::{
     roll_command,
     roll_findings::{self, Finding},
 };
-use crate::{
-    Context,
-    cli::{NodeState, Roll},
-    cluster::{ClusterRequests as _, survey},
-};
+use crate::cli::{NodeState, Roll};
 
 /// How much longer a hold lasts than the drain and the restart may take.
 const HOLD_MARGIN: Duration = Duration::from_secs(60);

@@ -5,13 +5,14 @@
 
 use futures_util::future::join_all;
 use rq_client::{Client, Host};
+use rq_command::survey::MEMBER_TIMEOUT;
 use rq_health::{
     Check, Cluster, Impairment, ImpairmentKind, Member, Problem, local_time,
     store_failures::{ARCHIVE_INACCESSIBLE, ARCHIVING_FAILS, BACKUP_FAILED, BACKUPS_INACCESSIBLE},
 };
 use tokio::time::timeout;
 
-use crate::{cli::Roll, cluster::MEMBER_TIMEOUT, commands::monitoring::tls};
+use crate::{cli::Roll, commands::monitoring::tls};
 
 /// The words that change with a measured number.
 const UNITS: [&str; 10] = ["B", "kB", "MB", "GB", "TB", "PB", "day", "days", "entry", "entries"];

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rq_api::membership::MemberAction;
 use rq_client::Client;
+use rq_command::{Context, rqlite::RqliteNode, survey::ClusterRequests as _};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,
@@ -15,7 +16,7 @@ use super::{
     rating::{Attempt, RatedCluster, roles_unsupported},
     remove::agree_to_leave,
 };
-use crate::{Context, cli::NodeState, cluster::ClusterRequests as _, rqlite::RqliteNode};
+use crate::cli::NodeState;
 
 /// How long to wait for a role change to become visible, including the time for a new voter to catch up.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);

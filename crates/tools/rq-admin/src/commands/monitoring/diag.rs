@@ -6,17 +6,16 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_blob::codec::Compression;
 use rq_client::{Client, Request};
+use rq_command::{
+    Context, Location,
+    survey::{ClusterRequests as _, MemberRequests as _, list_members},
+};
 use rq_health::Member;
+use rq_recovery::backup::output::BackupOutput;
 use rq_terminal::failure::{Exit, Failure};
 use rq_text::{REMOVED, counted, without_credentials};
 use serde_json::{Map, Value, json};
 use tokio::time::timeout;
-
-use crate::{
-    Context, Location,
-    backup::output::BackupOutput,
-    cluster::{ClusterRequests as _, MemberRequests as _, list_members},
-};
 
 /// The paths requested from each member. None returns user data.
 const PATHS: [&str; 5] = ["/status", "/nodes?nonvoters&ver=2", "/readyz", "/leader", "/debug/vars"];

@@ -5,6 +5,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rq_api::params::Params;
 use rq_client::{Client, Readiness};
+use rq_command::{
+    Context,
+    survey::{ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, list_members},
+};
 use rq_health::{Member, MemberStatus};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -13,10 +17,7 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use crate::{
-    Context, cli,
-    cluster::{ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, list_members},
-};
+use crate::cli;
 
 /// How long members may take to catch up unless `--timeout` says otherwise.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);

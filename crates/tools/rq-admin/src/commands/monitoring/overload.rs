@@ -2,10 +2,9 @@
 
 use rq_api::{bodies::Statements, paths};
 use rq_client::{Client, Request};
+use rq_command::survey::{MEMBER_TIMEOUT, MemberRequests as _};
 use rq_health::{Cluster, ImpairmentKind, Member, Problem, Verdict};
 use tokio::time::timeout;
-
-use crate::cluster::{MEMBER_TIMEOUT, MemberRequests as _};
 
 /// How much of a statement is shown.
 const SHOWN_CHARACTERS: usize = 200;

@@ -5,6 +5,10 @@ use std::{fmt::Write as _, time::Duration};
 use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_client::{Client, Request};
+use rq_command::{
+    Context,
+    survey::{MEMBER_TIMEOUT, survey_any_release},
+};
 use rq_health::{
     ArchiveState, Cluster, FreePages, Impairment, ImpairmentKind, Member, Problem, Verdict,
     applications::{self, ApplicationStatus},
@@ -21,11 +25,7 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::{overload, tls};
-use crate::{
-    Context,
-    cli::Status,
-    cluster::{MEMBER_TIMEOUT, survey_any_release},
-};
+use crate::cli::Status;
 
 /// The refresh interval of `--watch`.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);

@@ -5,6 +5,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_client::{CertificateFacts, Client, Host};
+use rq_command::{
+    Context,
+    survey::{MEMBER_TIMEOUT, MemberRequests as _, survey_any_release},
+};
 use rq_health::{
     Cluster, Member, Problem,
     certificates::{RENEWAL, describe_expiry, https_expiry},
@@ -15,11 +19,6 @@ use rq_terminal::{
 };
 use serde_json::{Value, json};
 use tokio::time::timeout;
-
-use crate::{
-    Context,
-    cluster::{MEMBER_TIMEOUT, MemberRequests as _, survey_any_release},
-};
 
 /// How long the address of a member that is reached by relay may take to present a certificate.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(500);

@@ -11,6 +11,7 @@ use rq_api::{
     results::{Cell, Received, StatementResult},
 };
 use rq_client::{Client, Effect, Statement};
+use rq_command::survey::{MEMBER_TIMEOUT, MemberRequests as _, list_members};
 use rq_health::MemberStatus;
 use rq_history::WriteId;
 use rq_sql::sqlite_messages::is_foreign_key_violation;
@@ -19,8 +20,6 @@ use rq_terminal::{
     results::rows,
 };
 use tokio::time::{sleep, timeout};
-
-use crate::cluster::{MEMBER_TIMEOUT, MemberRequests as _, list_members};
 
 /// How often the members are listed again, which finds those that have returned or joined.
 const MEMBERS_AGE_MAX: Duration = Duration::from_secs(30);
@@ -244,7 +243,7 @@ impl Connection {
             if let StatementResult::Error { message, code } = result {
                 let code = code.as_deref().and_then(Code::from_name);
                 let failure = Failure::new(code.map_or(Exit::Sql, of_code), message);
-                let failure = crate::foreign_keys::explain(self.foreign_keys, failure);
+                let failure = rq_command::foreign_keys::explain(self.foreign_keys, failure);
                 return Err(RequestError { failure, code });
             }
         }

@@ -12,6 +12,7 @@ use rq_api::{
     shrink::{Phase, ShrinkRequest, ShrinkResponse},
 };
 use rq_client::{Client, Effect, Error, Request};
+use rq_command::{Context, survey::wait_for_long_write};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::stopped,
@@ -22,9 +23,7 @@ use rq_text::duration::GoDuration;
 use tokio::time::sleep;
 
 use crate::{
-    Context,
     cli::Shrink,
-    cluster::wait_for_long_write,
     commands::paced::{
         connection::{Connection, unexpected_response},
         pace::{BatchCost, BatchSize, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},

@@ -11,6 +11,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_api::shrink::{Phase, ShrinkRequest, ShrinkResponse};
+use rq_command::{
+    Context,
+    cron::{self, JobOutput},
+    survey::wait_for_long_write,
+};
 use rq_terminal::{
     failure::Failure,
     interruption,
@@ -19,13 +24,8 @@ use rq_terminal::{
 
 use self::job::Job;
 use crate::{
-    Context,
     cli::Shrink,
-    cluster::wait_for_long_write,
-    commands::{
-        cron::{self, JobOutput},
-        paced::{connection::Connection, pace::Retries},
-    },
+    commands::paced::{connection::Connection, pace::Retries},
 };
 
 const GAUGES: [(&str, &str); 4] = [

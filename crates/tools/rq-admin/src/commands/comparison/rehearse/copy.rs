@@ -14,16 +14,16 @@ use rq_api::{
     results::StatementResult,
 };
 use rq_client::{Client, Request, Statement};
+use rq_command::Context;
+use rq_recovery::{
+    backup::{input::BackupInput, temporary_node::TemporaryNode},
+    commands::backup::load_into,
+};
 use rq_sql::{messages::LoggedError, sqlite_messages, token::tokens};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::Value;
 
 use super::setup::ClusterSetup;
-use crate::{
-    Context,
-    backup::{input::BackupInput, temporary_node::TemporaryNode},
-    commands::backup::load_into,
-};
 
 /// The pause between the empty writes that measure how long other writes wait.
 const PROBE_INTERVAL: Duration = Duration::from_millis(10);

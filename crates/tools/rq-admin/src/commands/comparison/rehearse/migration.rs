@@ -7,6 +7,13 @@ use std::{
     process::Stdio,
 };
 
+use rq_command::{Context, blocking::in_thread, files::unreadable};
+use rq_recovery::backup::{
+    input::BackupInput,
+    inspector::Kind,
+    integrity::scratch_error,
+    temporary_node::{TemporaryNode, find_program},
+};
 use rq_rows::migration::Refusal;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -20,18 +27,7 @@ use super::{
     script::SavedScript,
     setup::ClusterSetup,
 };
-use crate::{
-    Context,
-    backup::{
-        input::BackupInput,
-        inspector::Kind,
-        integrity::scratch_error,
-        temporary_node::{TemporaryNode, find_program},
-    },
-    blocking::in_thread,
-    cli::Rehearse,
-    files::unreadable,
-};
+use crate::cli::Rehearse;
 
 pub(super) enum Migration {
     /// Scripts, each of which runs as under `load`.

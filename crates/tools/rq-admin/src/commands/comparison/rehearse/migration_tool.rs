@@ -7,7 +7,9 @@ use std::{
     time::Duration,
 };
 
+use rq_command::Context;
 use rq_mount_protocol::rehearsal::{CACHE_VARIABLE, OPEN_MARKER_VARIABLE};
+use rq_recovery::backup::{integrity::scratch, temporary_node::TemporaryNode};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Format,
@@ -18,10 +20,6 @@ use super::{
     confinement,
     environment::{CopyAddress, find_address, read_configuration, redirections},
     setup::ClusterSetup,
-};
-use crate::{
-    Context,
-    backup::{integrity::scratch, temporary_node::TemporaryNode},
 };
 
 /// Tools whose configuration files commonly contain the address of the database.

@@ -16,6 +16,14 @@ mod writes;
 
 use std::{path::PathBuf, time::Duration};
 
+use rq_command::{Context, blocking::in_thread};
+use rq_recovery::{
+    backup::{
+        integrity::scratch,
+        temporary_node::{TemporaryNode, find_rqd},
+    },
+    commands::restore::fetch::fetch_database,
+};
 use rq_sql::messages::LoggedError;
 use rq_sqlite::{Comparison, Damage, Difference};
 use rq_terminal::{
@@ -32,16 +40,7 @@ use self::{
     writes::{ClusterChange, HistoryMark, SchemaWatch},
 };
 use super::{report, rows};
-use crate::{
-    Context,
-    backup::{
-        integrity::scratch,
-        temporary_node::{TemporaryNode, find_rqd},
-    },
-    blocking::in_thread,
-    cli::Rehearse,
-    commands::restore::fetch::fetch_database,
-};
+use crate::cli::Rehearse;
 
 /// How long the check of the real cluster may delay the exit after an interruption.
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);

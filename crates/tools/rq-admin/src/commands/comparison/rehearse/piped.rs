@@ -9,6 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use rq_recovery::backup::leftovers::ScratchDirectory;
 use rq_rows::{
     migration::{ReadAhead, UpSections},
     script::Script,
@@ -18,8 +19,6 @@ use rq_sql::{
     split::Splitter,
     token::{Token, tokens},
 };
-
-use crate::backup::leftovers::ScratchDirectory;
 
 pub(super) const STANDARD_INPUT: &str = "standard input";
 

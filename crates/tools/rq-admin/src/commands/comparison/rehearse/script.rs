@@ -12,23 +12,19 @@ use std::{
 };
 
 use rq_client::{Client, Request};
-use rq_rows::migration::{ReadAhead, Refusal, UpSection, UpSections};
-use rq_sql::split::statements;
-use rq_terminal::failure::{Exit, Failure};
-use serde_json::{Value, json};
-
-use crate::{
-    Context,
+use rq_command::{Context, blocking::in_thread, files::unreadable, foreign_keys};
+use rq_recovery::{
     backup::{
         input::BackupInput,
         integrity::{scratch, scratch_error},
         leftovers::ScratchDirectory,
     },
-    blocking::in_thread,
     commands::restore::{replace::send_script, script_review},
-    files::unreadable,
-    foreign_keys,
 };
+use rq_rows::migration::{ReadAhead, Refusal, UpSection, UpSections};
+use rq_sql::split::statements;
+use rq_terminal::failure::{Exit, Failure};
+use serde_json::{Value, json};
 
 /// The endpoint of libSQL's sessions.
 const PIPELINE: &str = "/v2/pipeline";

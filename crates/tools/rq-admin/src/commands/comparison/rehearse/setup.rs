@@ -4,6 +4,11 @@ use std::path::Path;
 
 use rq_api::status::Release;
 use rq_client::Client;
+use rq_command::{
+    Context,
+    survey::{MemberRequests as _, survey},
+};
+use rq_recovery::backup::temporary_node::ClusterConditions;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -11,12 +16,7 @@ use rq_terminal::{
 use serde_json::{Value, json};
 
 use super::writes::HistoryMark;
-use crate::{
-    Context,
-    backup::temporary_node::ClusterConditions,
-    cli::Rehearse,
-    cluster::{MemberRequests as _, survey},
-};
+use crate::cli::Rehearse;
 
 /// What the command may connect to.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]

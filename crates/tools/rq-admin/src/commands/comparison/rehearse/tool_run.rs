@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use rq_command::{Context, blocking::in_thread};
+use rq_recovery::backup::temporary_node::TemporaryNode;
 use rq_sqlite::{Comparison, Damage};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::{Value, json};
@@ -11,10 +13,7 @@ use super::{
     findings::{self, Finding},
     script::SavedScript,
 };
-use crate::{
-    Context, backup::temporary_node::TemporaryNode, blocking::in_thread,
-    commands::comparison::report,
-};
+use crate::commands::comparison::report;
 
 /// The line that follows the findings of this run.
 pub(super) const EXPLANATION: &str = "A migration tool always enforces foreign keys, \

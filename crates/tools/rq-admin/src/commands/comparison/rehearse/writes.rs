@@ -2,10 +2,12 @@
 //! cluster to name those that have changed its schema.
 
 use rq_client::Client;
+use rq_command::Context;
 use rq_history::{
     WriteId,
     document::{Criteria, UndoOutcome, UndoRequest, WriteDocument},
 };
+use rq_recovery::commands::restore::objects::definitions_of_cluster;
 use rq_sql::{
     schema::{ObjectChange, SchemaObject},
     split::statements,
@@ -14,12 +16,8 @@ use rq_sql::{
 use rq_terminal::failure::Failure;
 
 use crate::{
-    Context,
     cli::HistoryList,
-    commands::{
-        history::{fetch_writes, plan_undo},
-        restore::objects::definitions_of_cluster,
-    },
+    commands::history::{fetch_writes, plan_undo},
 };
 
 /// The number of writes in one response.

@@ -8,7 +8,9 @@ mod review;
 mod schema;
 
 use jiff::Timestamp;
+use rq_command::Context;
 use rq_health::{Check, Cluster, Problem, Severity, history::History, warnings::WarningKind};
+use rq_recovery::commands::backup::ReferenceBackup;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Report,
@@ -17,7 +19,7 @@ use rq_text::counted;
 use serde_json::json;
 
 use super::status;
-use crate::{Context, cli::Doctor, commands::backup::ReferenceBackup};
+use crate::cli::Doctor;
 
 /// `doctor`.
 ///
