@@ -42,6 +42,7 @@ fn open<T>(
 ///
 /// # Errors
 /// The object cannot be read, or there is no space for it.
+#[crate::boxed(?Send)]
 pub async fn download(bucket: &Blob, shown: ProgressMode) -> Result<File, Failure> {
     let unwritable = |error: io::Error| {
         Failure::new(Exit::Failed, format!("cannot download {bucket} to a temporary file: {error}"))

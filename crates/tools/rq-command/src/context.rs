@@ -258,6 +258,7 @@ impl Context {
     }
 
     /// Like [`Self::agree`], for a command that already has connections to the cluster.
+    #[crate::boxed(?Send)]
     pub async fn agree_connected(
         &self,
         change: &str,

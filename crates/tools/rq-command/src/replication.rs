@@ -53,6 +53,7 @@ impl Replication {
 ///
 /// # Errors
 /// The wait times out, or a signal interrupts it.
+#[crate::boxed(?Send)]
 pub async fn wait_for_replication(client: &Client) -> Result<Replication, Failure> {
     let _phase = Phase::begin("waiting for all nodes to apply the change");
     let waiting = async {

@@ -31,6 +31,7 @@ pub async fn survey(client: &Client) -> Result<Cluster, Failure> {
 ///
 /// # Errors
 /// No host responds.
+#[crate::boxed(?Send)]
 pub async fn survey_any_release(client: &Client) -> Result<Cluster, Failure> {
     Ok(with_states(list_members(client).await?, client).await)
 }
@@ -39,6 +40,7 @@ pub async fn survey_any_release(client: &Client) -> Result<Cluster, Failure> {
 ///
 /// # Errors
 /// No host responds.
+#[crate::boxed(?Send)]
 pub async fn list_members(client: &Client) -> Result<Cluster, Failure> {
     let (mut nodes, mut codes) = client.nodes_with_error_codes(MEMBER_TIMEOUT).await?;
     nodes.sort_by(|a, b| a.id.cmp(&b.id));
@@ -55,6 +57,7 @@ pub async fn list_members(client: &Client) -> Result<Cluster, Failure> {
 ///
 /// # Errors
 /// No host responds, or only a removed one.
+#[crate::boxed(?Send)]
 pub async fn list_current(client: &Client) -> Result<Cluster, Failure> {
     let cluster = list_members(client).await?;
     if cluster.leader().is_some() || !is_host_removed(client).await {
@@ -76,6 +79,7 @@ pub async fn list_current(client: &Client) -> Result<Cluster, Failure> {
 ///
 /// # Errors
 /// The write outlasts `time_limit`.
+#[crate::boxed(?Send)]
 pub async fn wait_for_long_write(
     client: &Client,
     time_limit: Option<Duration>,
@@ -109,6 +113,7 @@ async fn is_host_removed(client: &Client) -> bool {
 }
 
 /// Like [`list_current`], with the status of each member.
+#[crate::boxed(?Send)]
 pub async fn survey_current(client: &Client) -> Result<Cluster, Failure> {
     require_supported(with_states(list_current(client).await?, client).await, client)
 }

@@ -97,6 +97,7 @@ impl BackupInput {
     ///
     /// # Errors
     /// It cannot be read, or is a truncated SQLite file.
+    #[crate::boxed(?Send)]
     pub async fn open(context: &Context, path: &Location) -> Result<Self, Failure> {
         let shown = context.progress();
         let downloaded = match cloud::bucket(path)? {

@@ -34,6 +34,7 @@ impl BackupOutput {
     ///
     /// # Errors
     /// The destination is not writable, or exists and `force` is not set.
+    #[crate::boxed(?Send)]
     pub async fn open(location: &Location, force: bool) -> Result<Self, Failure> {
         let blob = if let Some(object) = cloud::bucket(location)? {
             check_object(location, &object, force).await?;
@@ -69,6 +70,7 @@ impl BackupOutput {
     ///
     /// # Errors
     /// The destination cannot be written.
+    #[crate::boxed(?Send)]
     pub async fn write(&mut self, chunk: Vec<u8>) -> Result<(), Failure> {
         match self {
             Self::Blob { upload, blob } => {
@@ -113,6 +115,7 @@ impl BackupOutput {
     ///
     /// # Errors
     /// The backup cannot be completed. The destination is then missing or unchanged.
+    #[crate::boxed(?Send)]
     pub async fn finish(self) -> Result<(), Failure> {
         let Self::Blob { mut upload, blob } = self else {
             return io::stdout().flush().map_err(|error| unwritable(Path::new("-"), &error));

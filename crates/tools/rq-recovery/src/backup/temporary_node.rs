@@ -75,6 +75,7 @@ impl TemporaryNode {
     }
 
     /// Like [`Self::start`], with the conditions of a real cluster instead of those of this machine.
+    #[crate::boxed(?Send)]
     pub async fn start_like(
         rqd: &Path,
         flags: &[&str],
@@ -161,6 +162,7 @@ impl TemporaryNode {
     }
 
     /// Waits for the next line of the node's log; `None` once the node has exited.
+    #[crate::boxed(?Send)]
     pub async fn next_log_line(&mut self) -> Option<String> {
         self.log.recv().await
     }

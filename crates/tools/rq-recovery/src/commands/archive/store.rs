@@ -8,6 +8,7 @@ use rq_terminal::failure::{Exit, Failure};
 use crate::{backup::input::key_failure, cli::ArchiveUrl};
 
 /// The location that the user has given, or else the archive that the cluster reports, or else the profile's store.
+#[crate::boxed(?Send)]
 pub async fn location(context: &Context, given: Option<&str>) -> Result<String, Failure> {
     if let Some(url) = given {
         return Ok(context.locate(&Location::of(url)).to_string());

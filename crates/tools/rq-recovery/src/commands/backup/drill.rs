@@ -199,6 +199,7 @@ fn read_checks(path: &Path) -> Result<Vec<Check>, Failure> {
 }
 
 /// Loads a backup into a temporary node.
+#[crate::boxed(?Send)]
 pub async fn load_into(
     context: &Context,
     client: &Client,

@@ -30,6 +30,7 @@ pub(super) async fn stores_directories(client: &Client) -> Result<bool, Failure>
 }
 
 /// Lists the tables, indexes, views and triggers of the database.
+#[crate::boxed(?Send)]
 pub async fn definitions_of_cluster(client: &Client) -> Result<Vec<SchemaObject>, Failure> {
     let statement = Statement::new(rq_sql::tables::LIST_DEFINITIONS);
     first_rows(client.query(&[statement], &Params::default()).await?).map(definitions)

@@ -455,6 +455,7 @@ async fn run_script(
 }
 
 /// Sends a SQL script to the cluster. With the `mark` of a hold, it runs only if nothing has changed since.
+#[crate::boxed(?Send)]
 pub async fn send_script(
     context: &Context,
     client: &Client,

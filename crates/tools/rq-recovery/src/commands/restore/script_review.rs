@@ -24,6 +24,7 @@ const BUFFER_BYTES: usize = 1 << 20;
 ///
 /// # Errors
 /// The script cannot be read, or could cascade although nothing has decided that.
+#[crate::boxed(?Send)]
 pub async fn review(
     context: &Context,
     client: &Client,

@@ -54,6 +54,7 @@ pub struct FetchedDatabase {
 impl RestoreSource {
     /// Chooses the newest restore point or backup that is not after `target`. If the location has both, the newer one is
     /// used, unless `prefers_archive` is set or the target is a hold.
+    #[crate::boxed(?Send)]
     pub async fn choose(
         context: &Context,
         location: &Location,
@@ -105,6 +106,7 @@ impl RestoreSource {
     }
 
     /// Reads as much as is needed to describe the source.
+    #[crate::boxed(?Send)]
     pub async fn open(self, context: &Context) -> Result<RestoreSource<BackupInput>, Failure> {
         Ok(match self {
             Self::Point(point) => RestoreSource::Point(point),
@@ -174,6 +176,7 @@ impl RestoreSource<BackupInput> {
     }
 
     /// Writes the database to a temporary directory.
+    #[crate::boxed(?Send)]
     pub async fn write_temporary(self, context: &Context) -> Result<FetchedDatabase, Failure> {
         let (name, description) = (self.name(), self.described());
         let (directory, path) = match self {
