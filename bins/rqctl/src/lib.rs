@@ -1,7 +1,7 @@
 //! The operator's tool: what a person or a script at a terminal sees of a cluster.
 //!
 //! [`cli`] parses the command line and [`commands`] dispatches it. A command prints a report on standard output, or fails with a
-//! message on standard error and an exit code. The commands for the cluster and its backups are in `rq-admin`, which the shell
+//! message on standard error and an exit code. The commands for the cluster and its backups are in `crates/tools`, which the shell
 //! uses too. Those for applications are in `rq-app`.
 
 pub mod cli;

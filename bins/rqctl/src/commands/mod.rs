@@ -1,5 +1,5 @@
-//! Dispatches a parsed command. Those that only `rqctl` has are implemented here, one file each; the rest are in `rq-admin`
-//! and `rq-app`.
+//! Dispatches a parsed command. Those that only `rqctl` has are implemented here, one file each; the rest are in `rq-admin`,
+//! `rq-recovery`, `rq-import` and `rq-app`.
 
 mod api;
 mod auth;

@@ -1,4 +1,4 @@
-//! Parses the flags of an administrative dot command, and runs the command from `rq-admin` on the shell's connection.
+//! Parses the flags of an administrative dot command, and runs the command that `rqctl` shares on the shell's connection.
 
 use std::ffi::OsString;
 

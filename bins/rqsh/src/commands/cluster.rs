@@ -1,4 +1,4 @@
-//! The dot commands for administration. Most call `rq-admin` on the shell's connection.
+//! The dot commands for administration. Most call the commands of `rqctl` on the shell's connection.
 
 use std::io::Write as _;
 

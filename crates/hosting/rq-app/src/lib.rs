@@ -1,6 +1,6 @@
 //! The commands of `rqctl` that host applications: `app`, `mount` and `handover`.
 //!
-//! They take the `Context` of `rq-admin`, and use its backups and restores. The SQL shell does not depend on this crate.
+//! They take the `Context` of `rq-command`, and use the restores of `rq-recovery`. The SQL shell does not depend on this crate.
 //!
 //! - [`cli`]: the argument types, which [`run`] dispatches;
 //! - `data`: creates, deploys, exports, restores and removes the stored directories;
