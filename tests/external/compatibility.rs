@@ -81,7 +81,7 @@ const TOOL_METRICS: Part = Part {
         "*/commands/archive/watch/metrics.rs",
         "*/commands/backup/job.rs",
         "*/commands/batch/mod.rs",
-        "*/commands/cron.rs",
+        "crates/tools/*/cron.rs",
         "*/commands/shrink/mod.rs",
     ],
     lines: "^",

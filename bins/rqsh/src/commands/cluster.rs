@@ -13,7 +13,10 @@ use rq_api::{
 };
 use rq_client::{Client, Request, Upload};
 use rq_import::cli::Load;
-use rq_recovery::cli::{BackupCreate, BackupFileFormat, Boot, RestoreFrom};
+use rq_recovery::{
+    cli::{BackupCreate, BackupFileFormat, Boot, RestoreFrom},
+    commands::{backup, restore::replace},
+};
 use rq_terminal::{
     failure::{Exit, Failure},
     status_line::StatusLine,
@@ -126,31 +129,25 @@ pub(super) fn remove(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
 
 /// `.backup`.
 pub(super) fn backup(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, async |context, args: BackupCreate| {
-        commands::backup::create(context, &args).await
-    })
+    run(shell, arguments, async |context, args: BackupCreate| backup::create(context, &args).await)
 }
 
 /// `.restore`.
 pub(super) fn restore(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, async |context, args: RestoreFrom| {
-        commands::restore::replace::restore(context, &args).await
-    })
+    run(shell, arguments, async |context, args: RestoreFrom| replace::restore(context, &args).await)
 }
 
 /// `.boot`.
 pub(super) fn boot(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    run(shell, arguments, async |context, args: Boot| {
-        commands::restore::replace::boot(context, &args).await
-    })
+    run(shell, arguments, async |context, args: Boot| replace::boot(context, &args).await)
 }
 
 /// `.load`.
 pub(super) fn load(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let Some((args, flags)) = parse::<Load>(arguments)? else { return Ok(()) };
     execute(shell, flags, async |context| match &args.table {
-        Some(table) => commands::rows::load(context, &args.file, table, &args.rows).await,
-        None => commands::restore::replace::load(context, &args.file, args.rows.fk).await,
+        Some(table) => rq_import::load(context, &args.file, table, &args.rows).await,
+        None => replace::load(context, &args.file, args.rows.fk).await,
     })
 }
 
@@ -193,13 +190,13 @@ pub(super) fn dump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
         let DumpArgs { mut backup, only } = args;
         backup.format = BackupFileFormat::Sql;
         backup.tables.extend(only);
-        commands::backup::create(context, &backup).await
+        backup::create(context, &backup).await
     })
 }
 
 fn print_dump(shell: &mut Shell, tables: &[String]) -> Result<(), Failure> {
     let client = shell.connection.client().with_total_limit(None);
-    let tables = shell.connection.wait(commands::backup::find_tables(&client, tables))?;
+    let tables = shell.connection.wait(backup::find_tables(&client, tables))?;
     let params = Params { backup_format: BackupFormat::Sql, tables, ..Params::default() };
     let status_line = if shell.invocation.is_quiet {
         None

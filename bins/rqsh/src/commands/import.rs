@@ -2,10 +2,7 @@
 
 use clap::Args;
 use rq_command::{Location, cli::GlobalOptions};
-use rq_import::{
-    self,
-    cli::{RowFormat, Rows},
-};
+use rq_import::cli::{RowFormat, Rows};
 use rq_terminal::failure::Failure;
 
 use super::{
@@ -91,7 +88,7 @@ fn run(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     if is_in_transaction {
         return import_in_transaction(shell, flags, &path, &table, &rows);
     }
-    execute(shell, flags, async |context| rows::load(context, &path, &table, &rows).await)
+    execute(shell, flags, async |context| rq_import::load(context, &path, &table, &rows).await)
 }
 
 /// Inserts the rows in the transaction on the server, which may have created or altered the table.
@@ -103,14 +100,14 @@ fn import_in_transaction(
     rows: &Rows,
 ) -> Result<(), Failure> {
     let mut schema = Vec::new();
-    for query in rows::schema_queries(table, rows) {
+    for query in rq_import::schema_queries(table, rows) {
         schema.push(shell.look_up_live(query)?.rows.into_iter().map(cells).collect());
     }
 
     let is_quiet = flags.quiet;
     let mut plan = None;
     execute(shell, flags, async |context| {
-        plan = rows::plan(context, path, table, rows, schema).await?;
+        plan = rq_import::plan(context, path, table, rows, schema).await?;
         Ok(())
     })?;
     let Some(mut plan) = plan else { return Ok(()) };

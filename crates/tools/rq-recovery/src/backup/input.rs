@@ -42,26 +42,26 @@ pub struct BackupInput {
     /// Its name in messages.
     pub name: String,
     /// Whether it is a database without tables.
-    pub(crate) is_empty: bool,
+    pub is_empty: bool,
     /// Whether the source is a SQLite file that stores the directories of applications.
     pub stores_directories: bool,
     /// How much of a database the source describes.
-    pub(crate) coverage: Coverage,
+    pub coverage: Coverage,
     /// Whether the source holds the tables that a restore has saved for its undo.
-    pub(crate) is_extract: bool,
+    pub is_extract: bool,
     /// When the backup was taken, if known.
-    pub(crate) time: Option<Timestamp>,
+    pub time: Option<Timestamp>,
     /// The path at which SQLite can read the database in place, if there is one.
     pub database: Option<PathBuf>,
     /// The position of the backup in its cluster's log, if known.
-    pub(crate) position: Option<LogPosition>,
+    pub position: Option<LogPosition>,
     /// The directory of the copy that is read instead, if the source has a WAL.
     pub recovered: Option<ScratchDirectory>,
 }
 
 /// How much of a database a source describes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Coverage {
+pub enum Coverage {
     /// The source is a SQLite file, or a dump that is not known to be partial.
     Database,
     /// The source's manifest or first line says that only these tables were dumped.
