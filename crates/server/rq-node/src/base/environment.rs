@@ -9,7 +9,7 @@ use std::{cell::RefCell, fmt::Debug, sync::Arc, time::Duration};
 use rq_storage::{Execution, Files, RealFiles};
 use rq_transport::{Network, NoNetwork};
 
-use crate::base::sqlite_version::SqliteVersion;
+use crate::base::{observe::cost::FixedCosts, sqlite_version::SqliteVersion};
 
 /// The wall clock.
 pub trait Clock: Send + Sync + Debug {
@@ -36,6 +36,10 @@ pub struct Environment {
     pub database_files: Option<Arc<rq_sqlite::FaultDisk>>,
     /// Whether flusher, applier and checkpointer have threads of their own or run inline.
     pub execution: Execution,
+    /// The number of cores, which decides how many reads run at once.
+    pub cores: usize,
+    /// What statements cost in a simulation; `None` if their time is measured.
+    pub fixed_costs: Option<FixedCosts>,
     /// The transport to the other nodes.
     pub network: Arc<dyn Network>,
     /// The newest rules by which entries are applied here: [`rq_sqlite::NEWEST_RULES`], except in
@@ -61,6 +65,8 @@ impl Environment {
             files: Arc::new(RealFiles),
             database_files: None,
             execution: Execution::Threads,
+            cores: std::thread::available_parallelism().map_or(1, usize::from),
+            fixed_costs: None,
             network: Arc::new(NoNetwork),
             rules: rq_sqlite::NEWEST_RULES,
             sqlite_number: rq_sqlite::sqlite_version()

@@ -5,7 +5,6 @@ use std::{fmt, sync::atomic::Ordering, time::Duration};
 use rq_api::error::Code;
 use rq_security::Permission;
 use rq_sql::{ResultSink, Rights, Statement, messages::NotAuthorized};
-use rq_storage::Execution;
 
 use crate::{
     ClientScope, Error, Level, LongRead, Member, Node, Request, RequestKind, RunningRead,
@@ -244,10 +243,8 @@ impl Inner {
         if turn.is_some() {
             ClientScope::current().mark_admitted();
         }
-        if self.base.environment.execution == Execution::Threads {
-            for (shape, result) in demand.shapes().iter().zip(&results) {
-                shapes.record_cost(shape, result.elapsed);
-            }
+        for (shape, result) in demand.shapes().iter().zip(&results) {
+            shapes.record_cost(shape, result.elapsed);
         }
         Ok(AcceptedRequest { served, stage: Stage::Done(results, memory) })
     }

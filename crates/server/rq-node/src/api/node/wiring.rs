@@ -141,11 +141,14 @@ impl LowerLayers {
             ),
             refusal: Mutex::default(),
             admission: Arc::new(Admission::new(
-                &base.options,
+                base,
                 Arc::clone(&state.progress),
                 Arc::downgrade(replication),
             )),
-            shapes: Arc::new(Shapes::new(base.options.slow_statement)),
+            shapes: Arc::new(Shapes::new(
+                base.options.slow_statement,
+                base.environment.fixed_costs,
+            )),
             base: Arc::clone(base),
             state: Arc::clone(state),
             replication: Arc::clone(replication),

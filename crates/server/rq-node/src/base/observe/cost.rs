@@ -19,6 +19,10 @@ const LARGE_BYTES: usize = 64 << 10;
 /// logged and recorded in the history.
 const NANOSECONDS_PER_BYTE: u64 = 10;
 
+/// Gives the cost of a statement from the text of its shape. A simulation uses this instead of the
+/// measured time, which would make the order of admission differ between runs.
+pub(crate) type FixedCosts = fn(&str) -> Duration;
+
 /// A moving average of durations that rises faster than it falls. Concurrent updates may be lost.
 #[derive(Debug, Default)]
 pub(crate) struct RecentCost {
@@ -47,10 +51,25 @@ impl RecentCost {
 #[derive(Debug, Default)]
 pub(crate) struct ShapeCost {
     pub(crate) recent: RecentCost,
+    /// What every run counts as, in a simulation.
+    fixed: Option<Duration>,
     /// Whether a statement of this shape has asked for admission.
     is_requested: AtomicBool,
     /// The number of requests that wait for admission, and end with a statement of this shape.
     pub(super) waiting: AtomicU64,
+}
+
+impl ShapeCost {
+    pub(super) fn new(fixed: Option<Duration>) -> Self {
+        Self { fixed, ..Self::default() }
+    }
+
+    /// Records a run that has taken this long, and returns what it counts as.
+    pub(crate) fn record_run(&self, elapsed: Duration) -> Duration {
+        let cost = self.fixed.unwrap_or(elapsed);
+        self.recent.record(cost);
+        cost
+    }
 }
 
 /// The work that a request asks for. The default costs nothing.

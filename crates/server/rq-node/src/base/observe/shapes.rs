@@ -16,7 +16,7 @@ use rq_sql::{
 use rq_sync::lock;
 
 use super::{
-    cost::{Demand, RecentCost, ShapeCost},
+    cost::{Demand, FixedCosts, RecentCost, ShapeCost},
     shape_text::without_values,
 };
 
@@ -51,6 +51,7 @@ pub(crate) struct Shapes {
 struct ShapeIndex {
     by_text: HashMap<Box<str>, Arc<Shape>>,
     by_shape: HashMap<Box<str>, Arc<Shape>>,
+    fixed_costs: Option<FixedCosts>,
 }
 
 /// The counters of statements that differ only in their values.
@@ -107,6 +108,11 @@ pub(crate) struct Run {
 }
 
 impl Shape {
+    fn new(sql: String, fixed_costs: Option<FixedCosts>) -> Arc<Self> {
+        let cost = ShapeCost::new(fixed_costs.map(|cost_of| cost_of(&sql)));
+        Arc::new(Self { sql, cost, ..Self::default() })
+    }
+
     /// Calls [`explain_step_limit`] for the error of a statement of this shape.
     pub(crate) fn add_advice(&self, error: &mut SqlError) {
         explain_step_limit(error, || {
@@ -130,8 +136,9 @@ pub(crate) fn explain_step_limit(error: &mut SqlError, can_run_in_batches: impl 
 }
 
 impl Shapes {
-    pub(crate) fn new(slow: Duration) -> Self {
-        Self { slow, ..Self::default() }
+    pub(crate) fn new(slow: Duration, fixed_costs: Option<FixedCosts>) -> Self {
+        let known = Mutex::new(ShapeIndex { fixed_costs, ..ShapeIndex::default() });
+        Self { known, slow, new_shape_cost: RecentCost::default() }
     }
 
     /// Finds the shapes of statements.
@@ -140,18 +147,24 @@ impl Shapes {
         statements.iter().map(|statement| known.find(&statement.sql)).collect()
     }
 
+    /// What a statement is known to cost; zero if none of its shape has run.
+    pub(crate) fn known_cost(&self, sql: &str) -> Duration {
+        lock(&self.known).find(sql).cost.recent.get().unwrap_or_default()
+    }
+
     /// The demand of a request with these statements.
     pub(crate) fn demand(&self, statements: &[Statement]) -> Demand {
         let bytes = statements.iter().map(crate::base::command::size).sum();
         Demand::new(self.of(statements), bytes, &self.new_shape_cost)
     }
 
-    /// Records what a statement has cost, here or on the node to which it was forwarded.
-    pub(crate) fn record_cost(&self, shape: &Shape, cost: Duration) {
-        if shape.cost.recent.get().is_none() {
+    /// Records how long a statement has taken, here or on the node to which it was forwarded.
+    pub(crate) fn record_cost(&self, shape: &Shape, elapsed: Duration) {
+        let is_new = shape.cost.recent.get().is_none();
+        let cost = shape.cost.record_run(elapsed);
+        if is_new {
             self.new_shape_cost.record(cost.min(NEW_SHAPE_COST_MAX));
         }
-        shape.cost.recent.record(cost);
     }
 
     /// Counts a statement that ran.
@@ -226,7 +239,8 @@ impl Shapes {
 
     /// Resets the statistics.
     pub(crate) fn forget(&self) {
-        *lock(&self.known) = ShapeIndex::default();
+        let mut known = lock(&self.known);
+        *known = ShapeIndex { fixed_costs: known.fixed_costs, ..ShapeIndex::default() };
     }
 }
 
@@ -238,7 +252,7 @@ impl ShapeIndex {
         }
         let sql = without_values(text);
         if text.starts_with(CONSOLE_MARK) {
-            return Arc::new(Shape { sql, ..Shape::default() });
+            return Shape::new(sql, self.fixed_costs);
         }
         let shape = self.list_shape(&sql);
         if self.by_text.len() >= TEXTS_MAX {
@@ -253,7 +267,7 @@ impl ShapeIndex {
         if self.by_shape.len() >= SHAPES_MAX && !self.by_shape.contains_key(sql) {
             self.evict();
         }
-        let new = || Arc::new(Shape { sql: sql.to_owned(), ..Shape::default() });
+        let new = || Shape::new(sql.to_owned(), self.fixed_costs);
         Arc::clone(self.by_shape.entry(sql.into()).or_insert_with(new))
     }
 

@@ -15,6 +15,8 @@
 //!
 //! These never wait here: Raft, reads that are short enough for an async worker, the holder of the
 //! write lock, and the commits of mounts.
+//!
+//! A simulation passes the same gates, with the costs that its environment fixes.
 
 mod gate;
 mod policy;
@@ -26,6 +28,7 @@ use std::{
     time::Duration,
 };
 
+use rq_storage::Execution;
 use tokio::task::JoinHandle;
 
 pub use self::gate::GateStatus;
@@ -33,11 +36,12 @@ pub(crate) use self::gate::Turn;
 use self::{
     gate::{Gate, Running, WaitingRoom},
     policy::Class,
+    threads::Priority,
     unsettled::UnsettledWrites,
 };
 use crate::{
-    ClientScope, Error, Impairment, Options,
-    base::observe::cost::Demand,
+    ClientScope, Error, Impairment,
+    base::{BaseLayer, observe::cost::Demand},
     replication::ReplicationLayer,
     state_machine::{current_entry::LONG_ENTRY, progress::Progress},
 };
@@ -74,16 +78,18 @@ pub(crate) struct Admission {
     forwarded_reads: Arc<Gate>,
     forwarded_large: Arc<Gate>,
     room: Arc<WaitingRoom>,
+    execution: Execution,
     pub(crate) unsettled: Arc<UnsettledWrites>,
 }
 
 impl Admission {
     pub(crate) fn new(
-        options: &Options,
+        base: &BaseLayer,
         progress: Arc<Progress>,
         replication: Weak<ReplicationLayer>,
     ) -> Self {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let options = &base.options;
+        let cores = base.environment.cores;
         let threads = options.limits.memory_bytes / MEMORY_PER_READ_THREAD;
         let threads = usize::try_from(threads).unwrap_or(usize::MAX).clamp(8, 128);
 
@@ -121,6 +127,7 @@ impl Admission {
                 running.count() < 2 || running.cost < FORWARDED_LARGE_BUDGET
             }),
             room: Arc::clone(&room),
+            execution: base.environment.execution,
             unsettled: Arc::default(),
         }
     }
@@ -165,9 +172,11 @@ impl Admission {
         let timeout = deadline.map(|it| it.saturating_duration_since(std::time::Instant::now()));
         let demand = demand.unwrap_or_default();
         let cost = demand.cost();
+        let spawn =
+            |priority, turn| threads::spawn(self.execution, priority, cost, during(turn, begin()));
         if demand.is_measured() && cost < CHEAP_COST {
             let turn = self.cheap_reads.admit(&demand, Class::InOrder, timeout).await?;
-            return Ok(tokio::task::spawn_blocking(during(turn, begin())));
+            return Ok(spawn(Priority::Normal, turn));
         }
 
         let scope = ClientScope::current();
@@ -175,10 +184,10 @@ impl Admission {
         let gate = if cost < HEAVY_COST { &self.medium_reads } else { &self.heavy_reads };
         let turn = gate.admit(&demand, class, timeout).await?;
         if !demand.is_measured() {
-            return Ok(tokio::task::spawn_blocking(during(turn, begin())));
+            return Ok(spawn(Priority::Normal, turn));
         }
         scope.mark_admitted();
-        Ok(threads::spawn_at_low_priority(during(turn, begin())))
+        Ok(spawn(Priority::Low, turn))
     }
 
     /// Waits until a request may be forwarded. A request that is not known to be costly needs no turn.

@@ -1,7 +1,8 @@
-//! Runs costly reads on threads that give way to Raft and to cheap requests.
+//! Runs admitted reads. Costly ones get threads that give way to Raft and to cheap requests.
 
-use std::sync::LazyLock;
+use std::{sync::LazyLock, time::Duration};
 
+use rq_storage::Execution;
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     task::JoinHandle,
@@ -20,8 +21,33 @@ static POOL: LazyLock<Runtime> = LazyLock::new(|| {
         .expect("a runtime without drivers needs no resources")
 });
 
+/// How a thread competes for the cores.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Priority {
+    Normal,
+    Low,
+}
+
+/// Runs `work` on a thread that may block. A simulation has no threads, so there the work takes
+/// its expected `cost` in simulated time.
+pub(super) fn spawn<T: Send + 'static>(
+    execution: Execution,
+    priority: Priority,
+    cost: Duration,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> JoinHandle<T> {
+    match (execution, priority) {
+        (Execution::Threads, Priority::Normal) => tokio::task::spawn_blocking(work),
+        (Execution::Threads, Priority::Low) => spawn_at_low_priority(work),
+        (Execution::Inline, _) => tokio::spawn(async move {
+            tokio::time::sleep(cost).await;
+            work()
+        }),
+    }
+}
+
 /// Like [`tokio::task::spawn_blocking`], on a thread of lower priority.
-pub(super) fn spawn_at_low_priority<T: Send + 'static>(
+fn spawn_at_low_priority<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
     let runtime = Handle::current();

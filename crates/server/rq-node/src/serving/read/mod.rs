@@ -43,6 +43,7 @@ use rq_sql::{
 };
 use rq_sqlite::{CancelFlag, Query, QueryEnd, QueryError, ReadOrWrite, Readers};
 use rq_storage::Execution;
+use tokio::sync::SemaphorePermit;
 
 use crate::{
     Error, Level, Member, Request, RequestKind, ServiceReport, TimedOutcome,
@@ -140,12 +141,6 @@ impl Reads {
             are_all_reads => return Ok((are_all_reads.map_err(read_error)?, read)),
         }
         let deadline = self.deadline(&read);
-        if self.base.environment.execution == Execution::Inline {
-            return Ok((
-                classify(&self.state.engine.readers, &read, deadline).map_err(read_error)?,
-                read,
-            ));
-        }
         let readers = self.state.engine.readers.clone();
         let work = move || classify(&readers, &read, deadline).map(|are_all| (are_all, read));
         let task = self.admission.read(None, deadline, || work).await?;
@@ -425,18 +420,14 @@ impl Reads {
     ) -> Result<Option<LongRead>, Error> {
         let deadline = self.deadline(&read);
         let cancel = CancelFlag::new();
-        let inline = self.base.environment.execution == Execution::Inline;
-        let allowance = (!inline).then_some(PERMIT_STEPS);
         // An archive's pages may come over the network, and an async worker must not wait for that.
         let archive_readers = self.archive_readers.as_ref().map(|it| it.readers()).transpose()?;
         let mut counting = CountingSink::new(&self.shapes, &read.statements, sink);
-        let permit = if inline || archive_readers.is_some() || counting.known_cost() >= CHEAP_COST {
-            None
-        } else {
-            self.state.engine.permits.take().await
-        };
 
-        if inline || permit.is_some() {
+        if archive_readers.is_none()
+            && counting.known_cost() < CHEAP_COST
+            && let Some((_permit, allowance)) = self.take_worker().await
+        {
             let query = query(&read, deadline, &cancel, allowance);
             match self.state.engine.readers.query(&query, &mut counting).map_err(read_error)? {
                 QueryEnd::Done => {
@@ -447,6 +438,18 @@ impl Reads {
             }
         }
         self.long_read(read).map(Some)
+    }
+
+    /// Returns the permit and the allowance of steps for a read on this async worker; `None` if the
+    /// read must go to a thread. A simulation has neither, because they depend on the real time.
+    async fn take_worker(&self) -> Option<(Option<SemaphorePermit<'_>>, Option<u64>)> {
+        match self.base.environment.execution {
+            Execution::Inline => Some((None, None)),
+            Execution::Threads => {
+                let permit = self.state.engine.permits.take().await?;
+                Some((Some(permit), Some(PERMIT_STEPS)))
+            }
+        }
     }
 
     /// Prepares the query for a thread that may block.

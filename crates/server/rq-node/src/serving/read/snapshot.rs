@@ -1,6 +1,7 @@
 //! Runs the reads of an interactive transaction on its snapshot.
 //!
 //! Like other reads, they start on the async worker, and start over on a thread if they take long.
+//! One that is known to be costly goes there at once.
 
 use std::sync::Arc;
 
@@ -8,15 +9,12 @@ use rq_sql::{ResultSink, Rights, Statement};
 use rq_sqlite::{
     CancelFlag, QueryError, ReadLimits, RecordedStep, Snapshot, TransactionStep, Transcript,
 };
-use rq_storage::Execution;
 
 use super::{Reads, long::CancelOnDrop, read_error};
 use crate::{
     Error, Level, Request,
-    base::{
-        observe::shapes::{CountingSink, Shapes},
-        worker_permits::PERMIT_STEPS,
-    },
+    base::observe::shapes::{CountingSink, Shapes},
+    serving::admission::CHEAP_COST,
 };
 
 /// How a statement on a snapshot has ended.
@@ -59,7 +57,7 @@ impl Reads {
         mut sink: S,
         is_stream: bool,
     ) -> Result<(S, SnapshotRead), Error> {
-        if !is_stream {
+        if !is_stream && (describes || self.shapes.known_cost(&step.statement.sql) < CHEAP_COST) {
             let read = |limits: &ReadLimits| {
                 run_step(&snapshot, step.clone(), describes, &self.shapes, limits, &mut sink)
             };
@@ -86,13 +84,7 @@ impl Reads {
     ) -> Result<Option<Result<T, QueryError>>, Error> {
         self.state.health.admit_read()?;
         self.state.progress.demand.record();
-        let _permit = match self.base.environment.execution {
-            Execution::Threads => match self.state.engine.permits.take().await {
-                None => return Ok(None),
-                permit => permit,
-            },
-            Execution::Inline => None,
-        };
+        let Some((_permit, step_allowance)) = self.take_worker().await else { return Ok(None) };
         let limits = ReadLimits {
             rights: rights.clone(),
             deadline: self.deadline(&Request::query(
@@ -101,7 +93,7 @@ impl Reads {
                 Rights::Unrestricted,
             )),
             cancel: CancelFlag::new(),
-            step_allowance: Some(PERMIT_STEPS),
+            step_allowance,
         };
         match work(&limits) {
             Err(QueryError::Yielded) => Ok(None),
@@ -132,9 +124,6 @@ impl Reads {
                 work(&limits)
             }
         };
-        if self.base.environment.execution == Execution::Inline {
-            return Ok(begin()());
-        }
 
         let demand = self.shapes.demand(&read.statements);
         let task = self.admission.read(Some(demand), deadline, begin).await?;

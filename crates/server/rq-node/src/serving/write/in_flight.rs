@@ -106,7 +106,7 @@ impl Waiter {
         // In an overload most clients may have gone, and admission must learn the cost all the same.
         if let Err(Ok(abandoned)) = self.response.send(result) {
             for (shape, result) in self.turn.shapes().iter().zip(&abandoned.outcome.results) {
-                shape.cost.recent.record(result.elapsed);
+                shape.cost.record_run(result.elapsed);
             }
         }
     }

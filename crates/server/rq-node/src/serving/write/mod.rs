@@ -36,7 +36,6 @@ use rq_sql::{
     classify::{Kind, Target, kind},
 };
 use rq_sqlite::{EntryRequest, Maintenance, Mode, TimedOutcome};
-use rq_storage::Execution;
 
 use self::parts::RequestPart;
 use crate::{
@@ -122,10 +121,9 @@ impl Writes {
         }
 
         // A conditional write passes holds, so it must not wait for the turns of writes that do not.
-        // In a simulation, measured costs would make the order differ between runs.
         let demand = self.shapes.demand(&request.statements);
         let mut turn = None;
-        if unless_changed.is_none() && self.base.environment.execution == Execution::Threads {
+        if unless_changed.is_none() {
             let waited = turn.insert(self.admission.write(&demand, timeout).await?).waited;
             if let Some(waited) = waited {
                 timeout = timeout.map(|timeout| timeout.saturating_sub(waited));

@@ -93,13 +93,22 @@ pub(crate) fn options(directory: &Path) -> Options {
     }
 }
 
-/// An environment with seeded time and randomness, and inline execution.
+/// What a simulated statement costs if it contains the word `costly`. All others are cheap.
+pub(crate) const COSTLY: Duration = Duration::from_millis(60);
+
+fn fixed_cost(shape: &str) -> Duration {
+    if shape.contains("costly") { COSTLY } else { Duration::from_micros(50) }
+}
+
+/// An environment with seeded time and randomness, fixed costs, and inline execution.
 pub(crate) fn simulated(seed: u64) -> Environment {
     let seeded = Arc::new(Seeded::new(seed, START_MS));
     Environment {
         clock: Arc::clone(&seeded) as _,
         entropy: seeded,
         execution: rq_storage::Execution::Inline,
+        cores: 2,
+        fixed_costs: Some(fixed_cost),
         zone: rq_sqlite::Zone::default(),
         ..Environment::real()
     }

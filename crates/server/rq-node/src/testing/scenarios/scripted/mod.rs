@@ -1,5 +1,6 @@
 //! Scripted scenarios in the simulated cluster, each with an exact expected outcome.
 
+mod admission;
 mod budgets;
 mod cancels;
 mod directories;
