@@ -51,7 +51,7 @@ use crate::{
             self, consensus::Consensus, log::LogStore, network::Connector,
             state_machine::StateMachine,
         },
-        rpc::{client::Client, forward::Router, write_slots::WriteSlots},
+        rpc::{client::Client, forward::Router},
         snapshot::{Receiver, TransferOptions, Transfers},
         stores::Stores,
     },
@@ -244,7 +244,6 @@ fn router(base: &Arc<BaseLayer>, consensus: &Consensus) -> Arc<Router> {
     Arc::new(Router {
         leader_missed: tokio::sync::Notify::new(),
         last_strong_read: std::sync::Mutex::default(),
-        write_slots: WriteSlots::new(base.options.transactions.lock_waiters),
         consensus: consensus.clone(),
         client: Client::new(Arc::clone(&base.environment.network), Arc::clone(&base.identity)),
         base: Arc::clone(base),

@@ -13,6 +13,7 @@ use crate::{
     base::{
         command::tag::Tag,
         memory::{Reservation, decoded_bytes},
+        observe::cost::Demand,
         request::{reads_pages, refuse_disallowed, refuse_unlisted_functions},
     },
     replication::rpc::{
@@ -236,7 +237,8 @@ impl Inner {
             let read = self.serving.reads.forward(request, leader, attempt).await?;
             (read.results, read.served, Some(read.memory))
         } else {
-            let (results, served) = self.forward_write(request, tag, leader, attempt).await?;
+            let (results, served) =
+                self.forward_write(request, &demand, tag, leader, attempt).await?;
             (results, served, None)
         };
 
@@ -252,22 +254,24 @@ impl Inner {
     async fn forward_write(
         &self,
         request: &Request,
+        demand: &Demand,
         tag: Option<Tag>,
         leader: &Member,
         attempt: &Attempt<'_>,
     ) -> Result<(Vec<TimedOutcome>, ServiceReport), Error> {
         self.base.memory.check_forwardable(&request.statements)?;
+        let admission = &self.serving.writes.admission;
+        let turn = admission.forward_to_lock(demand, attempt.time_left()).await;
+        let _turn = turn.map_err(|error| self.serving.transactions.explain_timeout(error))?;
+
         let encoded = EncodedRequest::new(request);
         let unified = request.kind == RequestKind::Unified;
         let operation = match tag {
             Some(tag) => RpcRequest::Tagged(TaggedWrite { tag, unified, request: encoded.bytes }),
             None => encoded.into(),
         };
-        let call = self.replication.router.call_leader(leader, operation, attempt);
-
-        let slot = self.replication.router.write_slots.acquire(attempt.time_left()).await;
-        let _slot = slot.map_err(|error| self.serving.transactions.explain_timeout(error))?;
-        decode_results(&leader.raft_addr, call.await?)
+        let response = self.replication.router.call_leader(leader, operation, attempt).await?;
+        decode_results(&leader.raft_addr, response)
     }
 
     /// Refuses what no grant can allow, before anything else refuses it in other words.

@@ -27,7 +27,6 @@ use crate::{
         rpc::{
             client::{Client, unexpected},
             message::{RpcRequest, RpcResponse},
-            write_slots::WriteSlots,
         },
     },
 };
@@ -64,7 +63,6 @@ impl Route {
 pub(crate) struct Router {
     /// Notified when a request begins to wait for a leader.
     pub(crate) leader_missed: tokio::sync::Notify,
-    pub(crate) write_slots: WriteSlots,
     /// When this node, as the leader, last began to settle writes for a strong read.
     pub(crate) last_strong_read: Mutex<Option<Instant>>,
 

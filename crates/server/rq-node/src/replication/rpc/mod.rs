@@ -15,4 +15,3 @@ pub(crate) mod relay;
 pub(crate) mod results;
 pub(crate) mod shrink;
 pub(crate) mod statements;
-pub(crate) mod write_slots;

@@ -9,6 +9,7 @@
 //! | The leader's writer | Writes that cost [`WRITE_BUDGET`] in all, and none during a long entry |
 //! | Threads for cheap, medium and heavy reads | For each kind, as many as the cores can serve. Reads that have run far longer than expected count only towards a limit that follows from the memory |
 //! | The connections to the leader | [`FORWARDED_WRITES_MAX`] costly writes and [`FORWARDED_READS_MAX`] costly reads, and large writes that cost [`FORWARDED_LARGE_BUDGET`], so that cheap ones still find a place |
+//! | The same connections, and this node's HTTP requests | [`FORWARDED_TO_LOCK_MAX`] calls that may wait for the write lock, however cheap, so that its holder still finds a place |
 //!
 //! `policy` decides the order in which a gate admits its waiting requests, and `unsettled` lets a
 //! strong read wait for the writes that have arrived before it.
@@ -61,6 +62,9 @@ const MEMORY_PER_READ_THREAD: u64 = 32 << 20;
 /// How many costly writes and reads a node forwards at a time. A connection carries 256 calls.
 const FORWARDED_WRITES_MAX: usize = 160;
 const FORWARDED_READS_MAX: usize = 64;
+/// How many calls that may wait for the write lock a node forwards at a time. They can all stall
+/// until the holder commits, so they must not fill a connection.
+const FORWARDED_TO_LOCK_MAX: usize = 240;
 /// The cost of the large writes that a node forwards at a time, though two always may. Others on the
 /// same connection wait for their bytes, and the leader must receive them even if their clients go.
 const FORWARDED_LARGE_BUDGET: Duration = Duration::from_millis(40);
@@ -77,6 +81,7 @@ pub(crate) struct Admission {
     forwarded_writes: Arc<Gate>,
     forwarded_reads: Arc<Gate>,
     forwarded_large: Arc<Gate>,
+    forwarded_to_lock: Arc<Gate>,
     room: Arc<WaitingRoom>,
     execution: Execution,
     pub(crate) unsettled: Arc<UnsettledWrites>,
@@ -94,7 +99,8 @@ impl Admission {
         let threads = usize::try_from(threads).unwrap_or(usize::MAX).clamp(8, 128);
 
         // Three quarters of `-limit-concurrent-requests` may wait for the lock, and all of them here.
-        let room = WaitingRoom::new(options.transactions.lock_waiters.saturating_mul(4) / 3);
+        let lock_waiters = options.transactions.lock_waiters;
+        let room = WaitingRoom::new(lock_waiters.saturating_mul(4) / 3);
 
         // Reads also wait for the disk, so a core serves more than one.
         let reads = |active_max: usize| {
@@ -126,6 +132,7 @@ impl Admission {
             forwarded_large: Gate::new(&room, |running: &Running, _| {
                 running.count() < 2 || running.cost < FORWARDED_LARGE_BUDGET
             }),
+            forwarded_to_lock: forwarded(FORWARDED_TO_LOCK_MAX.min(lock_waiters)),
             room: Arc::clone(&room),
             execution: base.environment.execution,
             unsettled: Arc::default(),
@@ -213,6 +220,27 @@ impl Admission {
         gate.admit(demand, class, Some(timeout)).await.map(Some)
     }
 
+    /// Waits until a call that may have to wait for the write lock may be forwarded. Keep the turn
+    /// until the response arrives. The holder of the lock must not call this.
+    ///
+    /// # Errors
+    /// The timeout has expired, too many requests wait, or the client has gone. The call was not sent.
+    pub(crate) async fn forward_to_lock(
+        &self,
+        demand: &Demand,
+        timeout: Duration,
+    ) -> Result<Turn, Error> {
+        let turn = match self.forwarded_to_lock.admit(demand, Class::InOrder, Some(timeout)).await {
+            // The limit is that of the wait for the leader, not that of the statement.
+            Err(Error::DeadlineExceeded) => return Err(Error::EnqueueTimeout),
+            turn => turn?,
+        };
+        if turn.waited.is_some() {
+            ClientScope::current().check_delayed_write()?;
+        }
+        Ok(turn)
+    }
+
     /// The number of requests that wait at any gate.
     pub(crate) fn waiting(&self) -> usize {
         self.room.occupants()
@@ -225,16 +253,19 @@ impl Admission {
 
     /// The state of the gates for reads, for writes and for forwarded requests, with those names.
     pub(crate) fn status(&self) -> [(&'static str, GateStatus); 3] {
-        let merged = |gates: [&Gate; 3]| {
-            gates.into_iter().map(Gate::status).fold(GateStatus::default(), GateStatus::merge)
+        let merged = |gates: &[&Gate]| {
+            gates.iter().map(|gate| gate.status()).fold(GateStatus::default(), GateStatus::merge)
         };
+        let forwarded = merged(&[
+            &self.forwarded_writes,
+            &self.forwarded_reads,
+            &self.forwarded_large,
+            &self.forwarded_to_lock,
+        ]);
         [
-            ("read", merged([&self.cheap_reads, &self.medium_reads, &self.heavy_reads])),
+            ("read", merged(&[&self.cheap_reads, &self.medium_reads, &self.heavy_reads])),
             ("write", self.writes.status()),
-            (
-                "forwarded",
-                merged([&self.forwarded_writes, &self.forwarded_reads, &self.forwarded_large]),
-            ),
+            ("forwarded", forwarded),
         ]
     }
 

@@ -46,7 +46,7 @@ use tokio::{sync::Semaphore, task::JoinHandle};
 
 use crate::{
     Error, Route,
-    base::{BaseLayer, command::Stamper},
+    base::{BaseLayer, command::Stamper, observe::cost::Demand},
     replication::{
         ReplicationLayer,
         raft::consensus::LEADERSHIP_INTERVAL,
@@ -239,8 +239,9 @@ impl Transactions {
         let Leader::Remote(leader) = leader else {
             return self.serve(call.clone(), route.credentials.as_ref()).await;
         };
-        let _slot = if may_wait {
-            Some(self.replication.router.write_slots.acquire(attempt.time_left()).await?)
+        let _turn = if may_wait {
+            let admission = &self.writes.admission;
+            Some(admission.forward_to_lock(&Demand::default(), attempt.time_left()).await?)
         } else {
             None
         };

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{long_writes::PendingWrite, mounts::milliseconds, skips::in_cluster};
 use crate::{
-    Level, Session, SessionState,
+    Error, Level, Session, SessionState,
     testing::simulator::{
         node::{COSTLY, values},
         pace::Pace,
@@ -68,6 +68,13 @@ impl Story {
     pub(super) fn waiting_at(&self, position: usize, kind: &str) -> usize {
         let gates = self.life(position).node.admission_status();
         gates.iter().find(|(name, _)| *name == kind).expect("the kind exists").1.waiting
+    }
+
+    /// Begins a transaction that holds the write lock.
+    pub(super) async fn hold_write_lock(&self, position: usize) -> Session {
+        let mut session = Session::new(self.life(position).node.clone(), SessionState::default());
+        session.execute(Statement::new("BEGIN IMMEDIATE"), &caller()).await.unwrap();
+        session
     }
 
     /// Sends these costly writes to the leader, one every millisecond.
@@ -166,5 +173,34 @@ fn costly_reads_wait_for_a_core_also_in_transactions_and_cheap_ones_do_not() {
             bystander
         );
         assert!(began.elapsed() >= 5 * COSTLY, "{:?}", began.elapsed());
+    });
+}
+
+/// A connection to the leader carries 256 calls, which the simulated network does not enforce.
+#[test]
+fn the_holder_of_the_lock_passes_a_full_queue_of_forwarded_writes() {
+    with_known_costs(&async |story| {
+        let mut holder = story.hold_write_lock(FOLLOWER).await;
+        let send = |number| story.send_write(FOLLOWER, &[&cheap_write(number)]);
+        let writes: Vec<_> = (1..=240 + 1536).map(send).collect();
+        milliseconds(100).await;
+
+        // The waiting room is full too.
+        let leader = story.life(LEADER).node.inner();
+        assert_eq!(leader.serving.transactions.lock.status().writes, 240);
+        assert_eq!(story.life(FOLLOWER).node.waiting_requests(), 1536);
+        assert_eq!(story.ask(FOLLOWER, &cheap_write(-1)).await, Err(Error::Overloaded));
+
+        let began = Instant::now();
+        values(&story.life(FOLLOWER).node, "SELECT * FROM done", Level::Linearizable)
+            .await
+            .unwrap();
+        holder.execute(Statement::new(cheap_write(0)), &caller()).await.unwrap();
+        holder.execute(Statement::new("COMMIT"), &caller()).await.unwrap();
+        assert!(began.elapsed() < Duration::from_millis(100), "{:?}", began.elapsed());
+
+        all_succeed(writes).await;
+        let order = story.order_of_writes().await;
+        assert_eq!((order[0], order.len()), (0, 1 + 240 + 1536));
     });
 }
