@@ -420,6 +420,7 @@ impl Coordinator {
         let is_first = self.phase < Phase::OnLeader;
         let needs_confirmation = is_first && !self.has_fresh_snapshot;
         let mut sends_transcript = is_first || self.is_concurrent;
+        let mut has_lock = false;
         self.phase = self.phase.max(Phase::Calling);
         for _ in 0..ATTEMPTS_MAX {
             let call = LeaderCall {
@@ -437,10 +438,15 @@ impl Coordinator {
                 }),
                 action: action.clone(),
             };
+            let may_wait = self.may_wait() && !has_lock;
             let reply = match action {
-                Action::Commit => self.send_commit(call, &caller.route).await?,
-                _ => Box::pin(self.transactions.call(call, self.may_wait(), &caller.route)).await?,
+                Action::Commit => self.send_commit(call, may_wait, &caller.route).await?,
+                _ => Box::pin(self.transactions.call(call, may_wait, &caller.route)).await?,
             };
+
+            // The leader keeps the lock for a call that it asks to be repeated, so the repetition
+            // must not queue behind the writes that wait for that lock.
+            has_lock = !self.is_concurrent;
             match reply {
                 Reply::SendTranscript => sends_transcript = true,
                 Reply::TakeLock => self.fall_back_to_lock(),
@@ -486,10 +492,11 @@ impl Coordinator {
     async fn send_commit(
         &mut self,
         call: LeaderCall,
+        may_wait: bool,
         route: &Route,
     ) -> Result<Reply, SessionError> {
         self.commit = CommitState::InDoubt;
-        let mut reply = Box::pin(self.transactions.call(call, self.may_wait(), route)).await;
+        let mut reply = Box::pin(self.transactions.call(call, may_wait, route)).await;
         // The commit of a concurrent transaction has already been looked up by its tag.
         if !self.is_concurrent
             && let Err(SessionError::Node(Error::OutcomeUnknown(_))) = reply

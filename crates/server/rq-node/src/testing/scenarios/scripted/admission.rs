@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{long_writes::PendingWrite, mounts::milliseconds, skips::in_cluster};
 use crate::{
-    Error, Level, Session, SessionState,
+    Caller, Error, Level, Session, SessionState,
     testing::simulator::{
         node::{COSTLY, values},
         pace::Pace,
@@ -202,5 +202,34 @@ fn the_holder_of_the_lock_passes_a_full_queue_of_forwarded_writes() {
         all_succeed(writes).await;
         let order = story.order_of_writes().await;
         assert_eq!((order[0], order.len()), (0, 1 + 240 + 1536));
+    });
+}
+
+/// After other writes, a COMMIT takes two calls, and holds the lock between them.
+#[test]
+fn a_commit_that_must_be_repeated_passes_the_writes_that_wait_for_its_lock() {
+    with_known_costs(&async |story| {
+        let patient = Caller { releases_lock: true, ..caller() };
+        let mut session = Session::new(story.life(FOLLOWER).node.clone(), SessionState::default());
+        for sql in ["BEGIN", &cheap_write(0)] {
+            session.execute(Statement::new(sql), &patient).await.unwrap();
+        }
+        let mut holder = story.hold_write_lock(LEADER).await;
+
+        let commit = async {
+            session.execute(Statement::new("COMMIT"), &patient).await.unwrap();
+            Instant::now()
+        };
+        let flood = async {
+            milliseconds(50).await;
+            let send = |number| story.send_write(FOLLOWER, &[&cheap_write(number)]);
+            let writes: Vec<_> = (1..=600).map(send).collect();
+            milliseconds(50).await;
+            holder.execute(Statement::new("ROLLBACK"), &caller()).await.unwrap();
+            (writes, Instant::now())
+        };
+        let (committed, (writes, released)) = tokio::join!(biased; commit, flood);
+        assert!(committed - released < Duration::from_millis(500), "{:?}", committed - released);
+        all_succeed(writes).await;
     });
 }
