@@ -1,7 +1,7 @@
 //! Three nodes on one core, and far more clients than they can serve.
 //!
-//! Each client repeats a costly statement, and gives up on a response after two seconds. The baseline
-//! is what four such clients get. Meanwhile, bystanders send cheap requests.
+//! Each client repeats a costly statement, alone or in a transaction, and gives up on a response after
+//! two seconds. The baseline is what four such clients get. Meanwhile, bystanders send cheap requests.
 
 use std::{
     fs,
@@ -33,6 +33,8 @@ const SCHEMA: &str = "CREATE TABLE small (a); CREATE TABLE t (id INTEGER PRIMARY
     WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300000) \
     INSERT INTO t SELECT i, 'name ' || i, 0 FROM n";
 
+const UPDATE: &str = "UPDATE t SET n = n + 1 WHERE name = 'name 7'";
+
 const FIGURES: [&str; 5] = [
     "responses in time, as a share of the baseline",
     "a bystander's point read, 90th percentile, s",
@@ -41,7 +43,7 @@ const FIGURES: [&str; 5] = [
     "from the end of the burst to normal writes, s",
 ];
 
-/// Measures bursts of reads and of writes, and prints their table.
+/// Measures bursts of reads, of writes and of transactions, and prints their table.
 pub(super) fn measure(bench: &Bench) -> Result<(), Failure> {
     // A node sizes its pools when it starts, so it must start on its core.
     let pinned = bench.directory.join("pinned-rqd");
@@ -55,7 +57,8 @@ pub(super) fn measure(bench: &Bench) -> Result<(), Failure> {
 
     let loads = [
         sql("/db/query", "SELECT count(*) FROM t WHERE name = 'name 7'"),
-        sql("/db/execute", "UPDATE t SET n = n + 1 WHERE name = 'name 7'"),
+        sql("/db/execute", UPDATE),
+        pipeline(["BEGIN IMMEDIATE", UPDATE, "COMMIT"]),
     ];
     let columns = loads.map(|load| {
         let measure_round = |round| {
@@ -65,7 +68,7 @@ pub(super) fn measure(bench: &Bench) -> Result<(), Failure> {
         (1..=bench.scale.rounds).map(measure_round).collect::<Vec<_>>()
     });
 
-    let mut table = Table::new(&["figure", "reads", "writes"]);
+    let mut table = Table::new(&["figure", "reads", "writes", "transactions"]);
     for (number, name) in FIGURES.into_iter().enumerate() {
         let cell = |rounds: &Vec<[f64; 5]>| {
             format!("{:.3}", median(rounds.iter().map(|round| round[number])))
@@ -78,6 +81,13 @@ pub(super) fn measure(bench: &Bench) -> Result<(), Failure> {
 
 fn sql(path: &str, statement: &str) -> Request {
     Request::post(path, json!([statement]).to_string())
+}
+
+/// A libSQL request that runs these statements on a new stream, and closes that stream.
+fn pipeline(statements: [&str; 3]) -> Request {
+    let steps = statements.map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    let requests: Vec<_> = steps.into_iter().chain([json!({ "type": "close" })]).collect();
+    Request::post("/v3/pipeline", json!({ "requests": requests }).to_string())
 }
 
 /// Returns the [`FIGURES`] of one burst.

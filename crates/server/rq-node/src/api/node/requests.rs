@@ -22,9 +22,12 @@ use crate::{
         message::{RpcRequest, TaggedWrite},
         statements::EncodedRequest,
     },
-    serving::read::{
-        ROUND_TIMEOUT, Reads, read_error,
-        routing::{ForwardedResults, RoutedRequest},
+    serving::{
+        admission::lock_queue::LockOrder,
+        read::{
+            ROUND_TIMEOUT, Reads, read_error,
+            routing::{ForwardedResults, RoutedRequest},
+        },
     },
 };
 
@@ -261,7 +264,8 @@ impl Inner {
     ) -> Result<(Vec<TimedOutcome>, ServiceReport), Error> {
         self.base.memory.check_forwardable(&request.statements)?;
         let admission = &self.serving.writes.admission;
-        let turn = admission.forward_to_lock(demand, attempt.time_left()).await;
+        let turn =
+            admission.forward_to_lock(demand, LockOrder::KeepsTurn, attempt.time_left()).await;
         let _turn = turn.map_err(|error| self.serving.transactions.explain_timeout(error))?;
 
         let encoded = EncodedRequest::new(request);

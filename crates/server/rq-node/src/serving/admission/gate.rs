@@ -104,6 +104,8 @@ pub(crate) struct Turn {
     ticket: u64,
     /// How long the request has waited; `None` if it was admitted at once.
     pub(crate) waited: Option<Duration>,
+    /// When the request arrived, while it waits for another node; see [`Turn::wait_elsewhere`].
+    unanswered_since: Option<Instant>,
 }
 
 /// How requests wait for admission.
@@ -212,7 +214,7 @@ impl Gate {
             let request = Request { demand: demand.clone(), admitted };
             state.line.push(ticket, Waiting { class, since: now, request });
         }
-        Ok((Turn { gate: Arc::clone(self), ticket, waited: None }, signal))
+        Ok((Turn { gate: Arc::clone(self), ticket, waited: None, unanswered_since: None }, signal))
     }
 
     /// Returns how long the admission has taken.
@@ -274,11 +276,25 @@ impl Gate {
     }
 }
 
+impl Turn {
+    /// Keeps the turn while the request waits in a queue of another node. If its client gives up
+    /// there, the requests at this gate are ordered as if it had given up here.
+    pub(crate) async fn wait_elsewhere<T>(mut self, response: impl Future<Output = T>) -> T {
+        self.unanswered_since = Instant::now().checked_sub(self.waited.unwrap_or_default());
+        let response = response.await;
+        self.unanswered_since = None;
+        response
+    }
+}
+
 impl Drop for Turn {
     fn drop(&mut self) {
         let state = &mut *lock(&self.gate.state);
         if let Some((_, cost)) = state.running.turns.remove(&self.ticket) {
             state.running.cost -= cost;
+            if let Some(since) = self.unanswered_since {
+                state.line.record_giving_up(since.elapsed(), Instant::now());
+            }
             self.gate.admit_waiting(state);
         } else if let Some(waiting) = state.line.abandon(self.ticket, Instant::now()) {
             state.total_wait += waiting.since.elapsed();

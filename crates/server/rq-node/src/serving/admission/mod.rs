@@ -11,8 +11,8 @@
 //! | The connections to the leader | [`FORWARDED_WRITES_MAX`] costly writes and [`FORWARDED_READS_MAX`] costly reads, and large writes that cost [`FORWARDED_LARGE_BUDGET`], so that cheap ones still find a place |
 //! | The same connections, and this node's HTTP requests | [`FORWARDED_TO_LOCK_MAX`] calls that may wait for the write lock, however cheap, so that its holder still finds a place |
 //!
-//! `policy` decides the order in which a gate admits its waiting requests, and `unsettled` lets a
-//! strong read wait for the writes that have arrived before it.
+//! `policy` decides the order in which a gate admits its waiting requests, and `lock_queue` applies
+//! it to the write lock. `unsettled` lets a strong read wait for the writes that have arrived before it.
 //!
 //! These never wait here: Raft, reads that are short enough for an async worker, the holder of the
 //! write lock, and the commits of mounts.
@@ -20,6 +20,7 @@
 //! A simulation passes the same gates, with the costs that its environment fixes.
 
 mod gate;
+pub(crate) mod lock_queue;
 mod policy;
 mod threads;
 pub(crate) mod unsettled;
@@ -36,6 +37,7 @@ pub use self::gate::GateStatus;
 pub(crate) use self::gate::Turn;
 use self::{
     gate::{Gate, Running, WaitingRoom},
+    lock_queue::LockOrder,
     policy::Class,
     threads::Priority,
     unsettled::UnsettledWrites,
@@ -228,9 +230,10 @@ impl Admission {
     pub(crate) async fn forward_to_lock(
         &self,
         demand: &Demand,
+        order: LockOrder,
         timeout: Duration,
     ) -> Result<Turn, Error> {
-        let turn = match self.forwarded_to_lock.admit(demand, Class::InOrder, Some(timeout)).await {
+        let turn = match self.forwarded_to_lock.admit(demand, order.class(), Some(timeout)).await {
             // The limit is that of the wait for the leader, not that of the statement.
             Err(Error::DeadlineExceeded) => return Err(Error::EnqueueTimeout),
             turn => turn?,

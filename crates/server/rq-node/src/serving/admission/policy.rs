@@ -8,6 +8,8 @@
 //!    a client that is about to give up, so serving it would be wasted work.
 //! 4. A request that has waited longer than those clients did has a patient client, and goes
 //!    before the newest.
+//! 5. A request that keeps its turn waits among the ordinary ones, but no later one passes it.
+//!    Under rule 3 such requests alternate with ordinary ones, so that neither kind starves.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -29,6 +31,8 @@ pub(super) enum Class {
     InOrder,
     /// A costly part of a pipeline or a transaction that has been admitted.
     Continued,
+    /// Neither preferred nor postponed. Giving it up says nothing about the patience of clients.
+    KeepsTurn,
     Ordinary,
 }
 
@@ -46,6 +50,9 @@ pub(super) struct Line<T> {
     preferred: BTreeMap<u64, Waiting<T>>,
     continued: BTreeMap<u64, Waiting<T>>,
     ordinary: BTreeMap<u64, Waiting<T>>,
+    keeping_turn: BTreeMap<u64, Waiting<T>>,
+    /// Whether a request that keeps its turn was admitted after the last ordinary one.
+    is_ordinary_due: bool,
     /// The cost of the preferred requests that were admitted since the last other one.
     preferred_work: Duration,
     /// The cost of the continued requests that were admitted since the last ordinary one.
@@ -62,6 +69,8 @@ impl<T> Line<T> {
             preferred: BTreeMap::new(),
             continued: BTreeMap::new(),
             ordinary: BTreeMap::new(),
+            keeping_turn: BTreeMap::new(),
+            is_ordinary_due: false,
             preferred_work: Duration::ZERO,
             continued_work: Duration::ZERO,
             last_abandoned: None,
@@ -70,7 +79,7 @@ impl<T> Line<T> {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.preferred.len() + self.continued.len() + self.ordinary.len()
+        self.preferred.len() + self.continued.len() + self.ordinary.len() + self.keeping_turn.len()
     }
 
     pub(super) fn preferred_len(&self) -> usize {
@@ -79,8 +88,8 @@ impl<T> Line<T> {
 
     /// When the request that has waited longest arrived.
     pub(super) fn oldest_arrival(&self) -> Option<Instant> {
-        let firsts =
-            [&self.preferred, &self.continued, &self.ordinary].map(|class| class.values().next());
+        let classes = [&self.preferred, &self.continued, &self.ordinary, &self.keeping_turn];
+        let firsts = classes.map(|class| class.values().next());
         firsts.into_iter().flatten().map(|waiting| waiting.since).min()
     }
 
@@ -88,6 +97,7 @@ impl<T> Line<T> {
         match waiting.class {
             Class::Cheap | Class::InOrder => self.preferred.insert(ticket, waiting),
             Class::Continued => self.continued.insert(ticket, waiting),
+            Class::KeepsTurn => self.keeping_turn.insert(ticket, waiting),
             Class::Ordinary => self.ordinary.insert(ticket, waiting),
         };
     }
@@ -104,12 +114,19 @@ impl<T> Line<T> {
     }
 
     fn next_ordinary(&self, now: Instant) -> Option<(&u64, &Waiting<T>)> {
-        let oldest = self.ordinary.first_key_value()?;
-        match self.patience(now) {
-            Some(patience) if now - oldest.1.since <= patience + PATIENCE_MARGIN => {
-                self.ordinary.last_key_value()
-            }
-            _ => Some(oldest),
+        // Only the requests that arrived before the first one that keeps its turn can go before it.
+        let keeping_turn = self.keeping_turn.first_key_value();
+        let mut earlier =
+            self.ordinary.range(..keeping_turn.map_or(u64::MAX, |(ticket, _)| *ticket));
+        let Some(oldest) = earlier.clone().next() else { return keeping_turn };
+
+        let waited = now - oldest.1.since;
+        if self.patience(now).is_none_or(|patience| waited > patience + PATIENCE_MARGIN) {
+            Some(oldest)
+        } else if keeping_turn.is_some() && !self.is_ordinary_due {
+            keeping_turn
+        } else {
+            earlier.next_back()
         }
     }
 
@@ -139,7 +156,9 @@ impl<T> Line<T> {
         }
 
         self.continued_work = Duration::ZERO;
-        self.ordinary.remove(&ticket)
+        let keeping_turn = self.keeping_turn.remove(&ticket);
+        self.is_ordinary_due = keeping_turn.is_some();
+        keeping_turn.or_else(|| self.ordinary.remove(&ticket))
     }
 
     /// Makes a request ordinary that has turned out not to be cheap.
@@ -151,17 +170,25 @@ impl<T> Line<T> {
 
     /// Removes a request whose client has given up, unless it was admitted already.
     pub(super) fn abandon(&mut self, ticket: u64, now: Instant) -> Option<Waiting<T>> {
-        let Some(waiting) = self.ordinary.remove(&ticket) else {
-            return self.preferred.remove(&ticket).or_else(|| self.continued.remove(&ticket));
-        };
+        let Some(waiting) = self.ordinary.remove(&ticket) else { return self.remove(ticket) };
+        self.record_giving_up(now - waiting.since, now);
+        Some(waiting)
+    }
 
-        let wait = now - waiting.since;
+    /// Removes a request without an effect on the order of the others.
+    pub(super) fn remove(&mut self, ticket: u64) -> Option<Waiting<T>> {
+        [&mut self.preferred, &mut self.continued, &mut self.ordinary, &mut self.keeping_turn]
+            .into_iter()
+            .find_map(|class| class.remove(&ticket))
+    }
+
+    /// Records that the client of an ordinary request has given up after this wait.
+    pub(super) fn record_giving_up(&mut self, wait: Duration, now: Instant) {
         let is_longest = |(longest, ended)| wait >= longest || now - ended >= IMPATIENCE_LIFETIME;
         if self.longest_abandoned_wait.is_none_or(is_longest) {
             self.longest_abandoned_wait = Some((wait, now));
         }
         self.last_abandoned = Some(now);
-        Some(waiting)
     }
 }
 

@@ -8,7 +8,7 @@ use super::{
     error::SessionError,
     lock::{Claimant, LockUseGuard, WriteLock},
 };
-use crate::{Error, base::identity};
+use crate::{Error, base::identity, serving::admission::lock_queue::LockOrder};
 
 /// Releases the write lock when dropped.
 pub(crate) struct HeldLock<'a> {
@@ -31,7 +31,8 @@ impl Transactions {
     ) -> Result<HeldLock<'_>, Error> {
         let id = identity::random(&self.base.environment);
         let user = credentials.map(|credentials| credentials.username().to_owned());
-        match self.take_lock(Claimant { id, user, node: self.base.identity.name.clone() }).await {
+        let claimant = Claimant { id, user, node: self.base.identity.name.clone() };
+        match self.take_lock(claimant, LockOrder::KeepsTurn).await {
             Ok(in_use) => Ok(HeldLock { lock: &self.lock, id, _in_use: in_use }),
             Err(SessionError::Node(error)) => Err(error),
             Err(SessionError::Statement(error) | SessionError::Aborted(error)) => {

@@ -35,6 +35,7 @@ use crate::{
         },
     },
     serving::{
+        admission::lock_queue::LockOrder,
         read::{LongEntryPolicy, ROUND_TIMEOUT},
         write::disk_admission::{ClusterSpace, SpaceUse},
     },
@@ -143,8 +144,8 @@ impl Transactions {
     ) -> Result<Reply, SessionError> {
         let LeaderCall { id, releases_lock, .. } = call;
         let user = credentials.map(|it| it.username().to_owned());
-        let _in_use =
-            self.take_lock(Claimant { id, user: user.clone(), node: call.node.clone() }).await?;
+        let claimant = Claimant { id, user: user.clone(), node: call.node.clone() };
+        let _in_use = self.take_lock(claimant, LockOrder::Transaction).await?;
         // After a handover, only the new leader's lock keeps other writes away.
         if !self.replication.consensus.leads() {
             self.lock.release(id);
@@ -188,6 +189,7 @@ impl Transactions {
     pub(crate) async fn take_lock(
         &self,
         claimant: Claimant,
+        order: LockOrder,
     ) -> Result<LockUseGuard<'_>, SessionError> {
         self.writes.hosting.before_write().await;
         let holds = &self.writes.batcher.holds;
@@ -203,7 +205,7 @@ impl Transactions {
         }
         let mut in_use = None;
         if self.lock.abort_reason(id).is_none() {
-            in_use = self.wait_for_lock(claimant).await?;
+            in_use = self.wait_for_lock(claimant, order).await?;
         }
         let Some(abort) = self.lock.abort_reason(id) else {
             return in_use.ok_or_else(|| error::lock_timeout(limits.lock_wait));
@@ -217,7 +219,11 @@ impl Transactions {
     }
 
     /// Acquires the write lock, and confirms that this node has every write that was acknowledged before this call.
-    async fn wait_for_lock(&self, claimant: Claimant) -> Result<Option<LockUseGuard<'_>>, Error> {
+    async fn wait_for_lock(
+        &self,
+        claimant: Claimant,
+        order: LockOrder,
+    ) -> Result<Option<LockUseGuard<'_>>, Error> {
         let arrival = self.freshness.now();
         // In a queue, the commits of the earlier transactions are usually the confirmation.
         if !self.lock.has_waiting_transaction() {
@@ -231,7 +237,7 @@ impl Transactions {
                 Box::pin(self.confirm_leadership()).await
             }
         };
-        self.lock.acquire_if(claimant, confirmation).await
+        self.lock.acquire_if(claimant, order, confirmation).await
     }
 
     pub(super) async fn confirm_leadership(&self) -> Result<(), Error> {

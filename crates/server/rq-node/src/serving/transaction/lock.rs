@@ -3,8 +3,11 @@
 //! The lock keeps the database unchanged under a dry run, so that its commit succeeds. Correctness does not depend on
 //! it, so it can be taken from a holder that keeps others waiting: see [`TransactionLimits`].
 //!
-//! The queue is fair. Transactions wait in the order of their arrival, and only the first of them competes with
-//! ordinary writes. So all ordinary writes that wait when the lock is released go before the next transaction.
+//! Claimants wait in the order of their arrival. Only while clients give up does the newest of their transactions go
+//! first (`admission/lock_queue.rs`), and it passes no mount and none of the node's own work.
+//!
+//! Only the next claimant competes with ordinary writes.
+//! So all ordinary writes that wait when the lock is released go before the next transaction.
 //! So does a turn of the concurrent transactions, which is as short as an ordinary write. Under overload, most writes
 //! wait for admission instead. They get several times as long as the last transaction has held the lock.
 
@@ -17,7 +20,7 @@ use std::{
 use futures_util::future::BoxFuture;
 use rq_sync::lock;
 use tokio::{
-    sync::{OwnedMutexGuard, OwnedRwLockWriteGuard, RwLock},
+    sync::{OwnedRwLockWriteGuard, RwLock},
     time::Instant,
 };
 
@@ -25,7 +28,10 @@ use crate::{
     Error,
     base::{observe::metrics::Metrics, options::TransactionLimits},
     serving::{
-        admission::{Admission, GateStatus, OVERLOAD_WAIT},
+        admission::{
+            Admission, GateStatus, OVERLOAD_WAIT,
+            lock_queue::{LockOrder, LockPlace, LockQueue},
+        },
         write::gate::{SharedLock, WriteGate},
     },
 };
@@ -43,8 +49,8 @@ const WRITES_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// The write lock; see the module documentation.
 #[derive(Debug)]
 pub(crate) struct WriteLock {
-    /// The queue of transactions. Locked by the transaction that holds `gate` or is the next to acquire it.
-    turn: Arc<tokio::sync::Mutex<()>>,
+    /// It is the turn of the claimant that holds `gate` or is the next to acquire it.
+    claimants: Arc<LockQueue>,
     gate: Arc<RwLock<()>>,
     state: Mutex<State>,
     /// Notified when a writer begins to wait.
@@ -123,7 +129,7 @@ struct Holder {
     has_lifted_limits: bool,
     // Dropped in this order, so that waiting writes get the gate before the next transaction asks for it.
     _gate: OwnedRwLockWriteGuard<()>,
-    _turn: Option<OwnedMutexGuard<()>>,
+    _place: Option<LockPlace>,
 }
 
 /// A guard that keeps the holder of the write lock from counting as idle while its call runs.
@@ -137,8 +143,15 @@ struct Ticket<'a>(&'a WriteLock, u64);
 
 impl WriteLock {
     pub(crate) fn new(limits: TransactionLimits, metrics: Arc<Metrics>) -> Self {
-        let (turn, gate, state, new_waiter) = Default::default();
-        Self { turn, gate, state, new_waiter, admission: OnceLock::new(), limits, metrics }
+        Self {
+            claimants: LockQueue::new(),
+            gate: Arc::default(),
+            state: Mutex::default(),
+            new_waiter: tokio::sync::Notify::new(),
+            admission: OnceLock::new(),
+            limits,
+            metrics,
+        }
     }
 
     /// Makes transactions leave time to the writes that wait for this admission.
@@ -174,9 +187,9 @@ impl WriteLock {
         Some(LockUseGuard { lock: self, id })
     }
 
-    /// Acquires the write lock; `None` if the lock timeout expires first.
+    /// Acquires the write lock for a claimant that keeps its turn; `None` if the lock timeout expires first.
     pub(crate) async fn acquire(&self, claimant: Claimant) -> Option<LockUseGuard<'_>> {
-        self.acquire_if(claimant, async { Ok(()) }).await.ok()?
+        self.acquire_if(claimant, LockOrder::KeepsTurn, async { Ok(()) }).await.ok()?
     }
 
     /// Like [`Self::acquire`], but awaits `condition` when it is the claimant's turn, before the claimant holds the lock.
@@ -186,22 +199,29 @@ impl WriteLock {
     pub(crate) async fn acquire_if(
         &self,
         claimant: Claimant,
+        order: LockOrder,
         condition: impl Future<Output = Result<(), Error>>,
     ) -> Result<Option<LockUseGuard<'_>>, Error> {
+        let mut place = (claimant != Claimant::TURN).then(|| self.claimants.join(order));
         let exclusive = async {
-            let turn = if claimant == Claimant::TURN {
-                None
-            } else {
-                let turn = Arc::clone(&self.turn).lock_owned().await;
+            if let Some(place) = &mut place {
+                place.wait_for_turn().await;
                 self.leave_time_to_writes().await;
-                Some(turn)
-            };
+            }
             condition.await?;
-            Ok::<_, Error>((Arc::clone(&self.gate).write_owned().await, turn))
+            Ok::<_, Error>(Arc::clone(&self.gate).write_owned().await)
         };
+
         let ticket = self.add_waiter(&mut lock(&self.state), Some(claimant.clone()));
         let grant = self.wait(ticket, self.limits.lock_wait, exclusive).await;
-        let Some((_gate, _turn)) = grant.transpose()? else { return Ok(None) };
+        let Some(_gate) = grant.transpose()? else {
+            // The node's own timeout does not mean that clients give up.
+            if let Some(place) = place {
+                place.withdraw();
+            }
+            return Ok(None);
+        };
+
         let id = claimant.id;
         let since = Instant::now();
         let mut state = lock(&self.state);
@@ -215,7 +235,7 @@ impl WriteLock {
             contended_since,
             has_lifted_limits: false,
             _gate,
-            _turn,
+            _place: place,
         });
         Ok(Some(LockUseGuard { lock: self, id }))
     }

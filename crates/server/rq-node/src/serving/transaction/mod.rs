@@ -57,6 +57,7 @@ use crate::{
         },
     },
     serving::{
+        admission::lock_queue::LockOrder,
         read::Reads,
         transaction::{
             contention::Contention,
@@ -239,14 +240,25 @@ impl Transactions {
         let Leader::Remote(leader) = leader else {
             return self.serve(call.clone(), route.credentials.as_ref()).await;
         };
-        let _turn = if may_wait {
-            let admission = &self.writes.admission;
-            Some(admission.forward_to_lock(&Demand::default(), attempt.time_left()).await?)
-        } else {
-            None
+        let exchange = async {
+            let request = RpcRequest::Transaction(call.encode());
+            self.replication.router.call_leader(leader, request, attempt).await
         };
-        let request = RpcRequest::Transaction(call.encode());
-        match self.replication.router.call_leader(leader, request, attempt).await? {
+
+        // The calls of concurrent transactions are as short as ordinary writes.
+        let admission = &self.writes.admission;
+        let demand = Demand::default();
+        let admit = |order| admission.forward_to_lock(&demand, order, attempt.time_left());
+        let response = if !may_wait {
+            exchange.await
+        } else if call.concurrent.is_some() {
+            let _turn = admit(LockOrder::KeepsTurn).await?;
+            exchange.await
+        } else {
+            admit(LockOrder::Transaction).await?.wait_elsewhere(exchange).await
+        };
+
+        match response? {
             RpcResponse::Transaction(reply) => Reply::decode(reply, &call.action),
             other => Err(unexpected(&leader.raft_addr, &other).into()),
         }

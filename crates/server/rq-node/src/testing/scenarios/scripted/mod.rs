@@ -7,6 +7,7 @@ mod directories;
 mod drains;
 mod failovers;
 mod links;
+mod lock_queue;
 mod long_reads;
 mod long_writes;
 mod mounts;

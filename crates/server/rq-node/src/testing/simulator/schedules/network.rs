@@ -126,6 +126,8 @@ struct State {
     witness: Witness,
     /// The steady one-way delay of every link. Healing the network does not remove it.
     latency: Duration,
+    /// Whether the receiver of a revocable call stops when its sender does, as it usually does over TCP.
+    revokes_calls: bool,
     /// If set, the connection of the next tagged write breaks, and the write arrives after this long.
     next_write_delay: Option<Duration>,
     /// The latest arrival time of all requests so far.
@@ -198,6 +200,7 @@ impl SimulatedNetwork {
             turns: BTreeMap::new(),
             witness: Witness::default(),
             latency: Duration::ZERO,
+            revokes_calls: false,
             next_write_delay: None,
             last_arrival: Instant::now(),
             holds: BTreeMap::new(),
@@ -476,7 +479,7 @@ impl Line {
                 let mut state = lock(&air.state);
                 state.last_arrival = state.last_arrival.max(arrival);
             }
-            let Call { to, lane, request, timeout, revocable: _ } = call;
+            let Call { to, lane, request, timeout, revocable } = call;
             air.trace.note(|| {
                 let sum = crc32c::crc32c(&request);
                 format!("{own} > {to} {lane:?} {} {sum:08x}", request.len())
@@ -497,8 +500,14 @@ impl Line {
                     plan.refused.then_some(Way::Refused)
                 }
                 Some(arrives) => {
-                    let on_its_way =
-                        air.clone().carry(plan, arrives, (own.clone(), to.clone()), lane, request);
+                    let on_its_way = air.clone().carry(
+                        plan,
+                        arrives,
+                        (own.clone(), to.clone()),
+                        lane,
+                        request,
+                        revocable,
+                    );
                     tokio::time::timeout_at(deadline, on_its_way).await.ok().flatten()
                 }
             };
@@ -538,7 +547,12 @@ impl Network for Line {
 }
 
 impl SimulatedNetwork {
-    /// Carries a request and its response. The receiver continues even if the sender stops waiting.
+    /// Makes abandoned calls end on their receivers too, if they are revocable.
+    pub(crate) fn revoke_abandoned_calls(&self) {
+        lock(&self.state).revokes_calls = true;
+    }
+
+    /// Carries a request and its response. By default, the receiver continues even if the sender stops waiting.
     async fn carry(
         self,
         plan: Plan,
@@ -546,12 +560,18 @@ impl SimulatedNetwork {
         link: (String, String),
         lane: Lane,
         request: Bytes,
+        is_revocable: bool,
     ) -> Option<Way> {
-        let (done, end) = oneshot::channel();
+        let is_revocable = is_revocable && lock(&self.state).revokes_calls;
+        let (mut done, end) = oneshot::channel();
         tokio::spawn(async move {
             tokio::time::sleep_until(arrives).await;
             self.wait_while_held(&link, lane, Leg::Request).await;
-            let way = self.clone().deliver(link.0.clone(), link.1.clone(), lane, request).await;
+            let way = tokio::select! {
+                biased;
+                way = self.clone().deliver(link.0.clone(), link.1.clone(), lane, request) => way,
+                () = done.closed(), if is_revocable => return,
+            };
             if let Some(back) = plan.back {
                 tokio::time::sleep(back).await;
                 self.wait_while_held(&link, lane, Leg::Response).await;
