@@ -102,6 +102,7 @@ mod large_writes;
 mod large_exports;
 
 /// The process: exit codes, flags, streams, signals, the lock of the data directory.
+mod passwords;
 mod process;
 
 /// Notifications to systemd.

@@ -9,7 +9,7 @@
 //!   about one [`Access`] at a time.
 //!
 //! The crate only reads files: it opens no sockets and needs no async runtime. It may be called
-//! from any thread. It must never retain, log or display a password, and never grant access because a file could not be read.
+//! from any thread. It must never log or display a password, or retain one that it has verified, and never grant access because a file could not be read.
 
 mod credentials;
 mod permission;
@@ -19,6 +19,7 @@ mod users;
 mod tls;
 
 mod error;
+mod hash_queue;
 mod password;
 mod watch;
 

@@ -2,17 +2,17 @@
 //!
 //! - A plaintext password is kept only as a keyed digest; comparing digests takes the same time
 //!   wherever two passwords differ and however long they are.
-//! - An Argon2id hash costs tens of milliseconds and some megabytes per attempt. So only a few attempts run
-//!   concurrently, the queue is bounded, and successes are cached under a keyed digest of hash and password. Failures
-//!   are never cached.
+//! - An Argon2id hash costs tens of milliseconds and some megabytes per attempt. So attempts wait in
+//!   `hash_queue`, and successes are cached under a keyed digest of hash and password. Failures are never cached.
 //! - An unknown user must take as long to reject as a wrong password, or the response time would reveal which users
 //!   exist. So it is checked against a decoy that costs as much as the most expensive hash.
 //!
-//! The key is generated at startup and never leaves the process. No password is retained after the call that presents it.
+//! The key is generated at startup and never leaves the process. No password is retained after it is verified.
 
 use std::{
     collections::HashSet,
-    sync::{Condvar, Mutex, PoisonError},
+    hint::black_box,
+    sync::{Arc, Mutex},
 };
 
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher as _, PasswordVerifier as _};
@@ -22,10 +22,11 @@ use aws_lc_rs::{
 };
 use rq_sync::lock;
 
-/// The maximum number of hashes computed concurrently. Further attempts wait.
-const HASHES_RUNNING_MAX: usize = 2;
-/// The maximum number of waiting attempts. Further attempts get [`Verdict::Busy`].
-const HASHES_WAITING_MAX: usize = 64;
+use crate::{
+    Credentials,
+    hash_queue::{Attempt, Digest, HashQueue, PendingHash},
+};
+
 /// The capacity of the cache of successes. When it is full, an arbitrary entry is evicted.
 const CACHE_ENTRIES_MAX: usize = 1024;
 /// The maximum memory cost of a hash, in KiB. A file with a higher one is rejected.
@@ -102,12 +103,17 @@ impl Secret {
         }
     }
 
-    /// Returns a decoy that costs as much to verify as this secret; `None` for a plaintext password.
-    pub(crate) fn decoy(&self) -> Option<Self> {
+    /// The text of the hash; `None` for a plaintext password.
+    fn hash(&self) -> Option<&str> {
         match self {
             Self::Plain(_) => None,
-            Self::Hash(text) | Self::Decoy(text) => Some(Self::Decoy(text.clone())),
+            Self::Hash(text) | Self::Decoy(text) => Some(text),
         }
+    }
+
+    /// Returns a decoy that costs as much to verify as this secret; `None` for a plaintext password.
+    pub(crate) fn decoy(&self) -> Option<Self> {
+        self.hash().map(|text| Self::Decoy(text.to_owned()))
     }
 }
 
@@ -120,15 +126,13 @@ pub(crate) enum Verdict {
     Mismatch,
     /// Only a hash computation can tell, and the caller asked not to wait for one.
     NeedsHash,
-    /// Too many attempts are already waiting.
-    Busy,
 }
 
 /// Verifies presented passwords against stored ones.
 pub(crate) struct Verifier {
     key: hmac::Key,
-    remembered: Mutex<HashSet<[u8; 32]>>,
-    gate: Gate,
+    remembered: Arc<Mutex<HashSet<Digest>>>,
+    pub(crate) queue: Arc<HashQueue>,
 }
 
 impl Verifier {
@@ -136,8 +140,7 @@ impl Verifier {
     pub(crate) fn new() -> Result<Self, String> {
         let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new())
             .map_err(|_| "the system's random number generator failed".to_owned())?;
-        let gate = Gate { state: Mutex::default(), left: Condvar::new() };
-        Ok(Self { key, remembered: Mutex::default(), gate })
+        Ok(Self { key, remembered: Arc::default(), queue: Arc::default() })
     }
 
     /// Parses a password from the credentials file; the error says why a hash is invalid.
@@ -168,7 +171,7 @@ impl Verifier {
                 }
             }
             Secret::Hash(text) => {
-                if lock(&self.remembered).contains(&self.digest(text, presented)) {
+                if lock(&self.remembered).contains(&self.digest(&[text, presented])) {
                     Verdict::Match
                 } else {
                     Verdict::NeedsHash
@@ -178,82 +181,68 @@ impl Verifier {
         }
     }
 
-    /// Verifies, computing a hash if necessary. Blocks while it waits in the queue and computes.
-    pub(crate) fn verify(&self, secret: &Secret, presented: &str) -> Verdict {
-        let verdict = self.verify_at_once(secret, presented);
-        let (Verdict::NeedsHash, Secret::Hash(text) | Secret::Decoy(text)) = (verdict, secret)
-        else {
-            return verdict;
+    /// Queues the hashes that [`Self::verify_at_once`] has avoided: that of the user's `secret`, and
+    /// after a mismatch that of the `decoy`. Returns `None` if too many attempts wait.
+    ///
+    /// Both are one attempt, because a second wait in the queue would reveal that the user exists.
+    pub(crate) fn submit(
+        &self,
+        credentials: &Credentials,
+        secret: Option<&Secret>,
+        decoy: Option<&Secret>,
+    ) -> Option<PendingHash<'_>> {
+        let name = credentials.username();
+        let password = credentials.password();
+        let hash = match secret {
+            Some(Secret::Hash(text)) => Some(text.clone()),
+            Some(Secret::Plain(_) | Secret::Decoy(_)) | None => None,
         };
-        let Some(_permit) = self.gate.enter() else { return Verdict::Busy };
-        // Check the cache again: another connection may have verified the same password while this one waited.
-        let digest = self.digest(text, presented);
-        let is_decoy = matches!(secret, Secret::Decoy(_));
-        if !is_decoy && lock(&self.remembered).contains(&digest) {
-            return Verdict::Match;
-        }
-        let verified = Argon2::default().verify_password(presented.as_bytes(), text.as_str());
-        if verified.is_err() || is_decoy {
-            return Verdict::Mismatch;
-        }
-        let mut remembered = lock(&self.remembered);
-        if remembered.len() >= CACHE_ENTRIES_MAX
-            && let Some(forgotten) = remembered.iter().next().copied()
-        {
-            remembered.remove(&forgotten);
-        }
-        remembered.insert(digest);
-        Verdict::Match
+        let decoy = decoy.and_then(Secret::hash).map(str::to_owned);
+
+        // The name is part of the ID, or only unknown names would share a hash with each other.
+        let hash_text = hash.as_deref().unwrap_or_default();
+        let id = self.digest(&[name, hash_text, password]);
+        let success = self.digest(&[hash_text, password]);
+
+        let remembered = Arc::clone(&self.remembered);
+        let presented = password.to_owned();
+        let verify = Box::new(move || {
+            // An equal attempt may have succeeded since the caller has checked the cache.
+            let is_right = |hash: String| {
+                let is_remembered = lock(&remembered).contains(&success);
+                is_remembered || is_stored_password(&hash, &presented)
+            };
+            if hash.is_some_and(is_right) {
+                remember(&mut lock(&remembered), success);
+                return true;
+            }
+            black_box(decoy.map(|decoy| is_stored_password(&decoy, &presented)));
+            false
+        });
+
+        let name = self.digest(&[name]);
+        self.queue.submit(Attempt { name, id, password_bytes: password.len(), verify })
     }
 
-    fn digest(&self, hash: &str, presented: &str) -> [u8; 32] {
+    fn digest(&self, parts: &[&str]) -> Digest {
         let mut context = hmac::Context::with_key(&self.key);
-        // The separator cannot occur in a hash, so no two pairs give the same bytes.
-        context.update(hash.as_bytes());
-        context.update(b"\0");
-        context.update(presented.as_bytes());
+        for part in parts {
+            // With the lengths, no two lists give the same bytes.
+            context.update(&part.len().to_le_bytes());
+            context.update(part.as_bytes());
+        }
         context.sign().as_ref().try_into().expect("a SHA-256 tag has 32 bytes")
     }
 }
 
-/// A semaphore with a bounded queue.
-struct Gate {
-    state: Mutex<Occupancy>,
-    left: Condvar,
-}
-
-#[derive(Default)]
-struct Occupancy {
-    running: usize,
-    waiting: usize,
-}
-
-/// Releases its slot in the [`Gate`] when dropped.
-struct Permit<'a>(&'a Gate);
-
-impl Gate {
-    fn enter(&self) -> Option<Permit<'_>> {
-        let mut state = lock(&self.state);
-        if state.running >= HASHES_RUNNING_MAX {
-            if state.waiting >= HASHES_WAITING_MAX {
-                return None;
-            }
-            state.waiting += 1;
-            while state.running >= HASHES_RUNNING_MAX {
-                state = self.left.wait(state).unwrap_or_else(PoisonError::into_inner);
-            }
-            state.waiting -= 1;
-        }
-        state.running += 1;
-        Some(Permit(self))
+/// Adds a success to the cache.
+fn remember(remembered: &mut HashSet<Digest>, success: Digest) {
+    if remembered.len() >= CACHE_ENTRIES_MAX
+        && let Some(forgotten) = remembered.iter().next().copied()
+    {
+        remembered.remove(&forgotten);
     }
-}
-
-impl Drop for Permit<'_> {
-    fn drop(&mut self) {
-        lock(&self.0.state).running -= 1;
-        self.0.left.notify_one();
-    }
+    remembered.insert(success);
 }
 
 #[cfg(test)]
@@ -261,6 +250,15 @@ mod tests {
     use argon2::{Algorithm, CustomizedPasswordHasher as _, Version};
 
     use super::*;
+
+    impl Verifier {
+        fn verify(&self, secret: &Secret, presented: &str) -> Verdict {
+            let credentials = Credentials::new("user", presented).unwrap();
+            let decoy = matches!(secret, Secret::Decoy(_)).then_some(secret);
+            let is_match = self.submit(&credentials, Some(secret), decoy).unwrap().block();
+            if is_match { Verdict::Match } else { Verdict::Mismatch }
+        }
+    }
 
     fn hash(password: &str, salt: &[u8; 16]) -> String {
         let parameters = Params::new(64, 1, 1, None).unwrap();
@@ -316,10 +314,6 @@ mod tests {
             assert_eq!(verifier.verify_at_once(&decoy, presented), Verdict::NeedsHash);
             assert_eq!(verifier.verify(&decoy, presented), Verdict::Mismatch);
         }
-        // The decoy uses the same queue, which shows that it is computed.
-        *lock(&verifier.gate.state) =
-            Occupancy { running: HASHES_RUNNING_MAX, waiting: HASHES_WAITING_MAX };
-        assert_eq!(verifier.verify(&decoy, "wrong"), Verdict::Busy);
         let plain = verifier.store("plain").unwrap();
         assert_eq!(plain.cost(), 0);
         assert!(plain.decoy().is_none());
@@ -357,20 +351,5 @@ mod tests {
             assert!(verifier.store(&bad).is_err(), "{bad}");
         }
         assert!(verifier.store(&good).is_ok());
-    }
-
-    #[test]
-    fn attempts_are_rejected_when_the_queue_is_full() {
-        let gate = Gate { state: Mutex::default(), left: Condvar::new() };
-        let permits: Vec<_> = (0..HASHES_RUNNING_MAX).map(|_| gate.enter().unwrap()).collect();
-        lock(&gate.state).waiting = HASHES_WAITING_MAX;
-        assert!(gate.enter().is_none());
-        lock(&gate.state).waiting = 0;
-        std::thread::scope(|scope| {
-            let waiter = scope.spawn(|| gate.enter().is_some());
-            drop(permits);
-            assert!(waiter.join().unwrap(), "whoever waits gets its turn");
-        });
-        assert_eq!(lock(&gate.state).running, 0);
     }
 }

@@ -7,6 +7,8 @@
 //! Permission checks reload a changed file, at most once a second. An invalid file leaves the old users in place and is
 //! reported once.
 
+mod login;
+
 use std::{
     collections::{BTreeMap, HashMap},
     fs::File,
@@ -22,10 +24,12 @@ use rq_sql::grants::TableGrants;
 use rq_text::json::{Document, JsonError, Parsed};
 use serde::{Deserialize, Serialize};
 
+use self::login::Login;
 use crate::{
     credentials::Credentials,
     error::Error,
-    password::{HASH_PREFIX, Secret, Verdict, Verifier},
+    hash_queue::PendingHash,
+    password::{HASH_PREFIX, Secret, Verifier},
     permission::{Access, Grants},
     watch::{CHECK_INTERVAL, Refresh, Watch},
 };
@@ -185,20 +189,36 @@ impl Users {
         self.source.is_some()
     }
 
-    /// Checks whether the caller has a permission.
-    ///
-    /// May block for the time of a password hash (tens of milliseconds, more under many
-    /// attempts): on an async thread, call [`Users::check_at_once`] first.
+    /// Checks whether the caller has a permission. Waits if that takes a password hash, which takes
+    /// tens of milliseconds, and more under many attempts.
+    pub async fn authorize(
+        &self,
+        credentials: Option<&Credentials>,
+        access: impl Into<Access>,
+    ) -> AccessDecision {
+        self.decide(credentials, Some(&access.into())).await
+    }
+
+    /// Like [`Self::authorize`], but checks only the password.
+    pub async fn authenticate(&self, credentials: &Credentials) -> AccessDecision {
+        self.decide(Some(credentials), None).await
+    }
+
+    /// Like [`Self::authorize`], but blocks the thread while it waits.
     pub fn check(
         &self,
         credentials: Option<&Credentials>,
         access: impl Into<Access>,
     ) -> AccessDecision {
-        self.decide(credentials, Some(&access.into()), Verifier::verify)
-            .unwrap_or(AccessDecision::Deny)
+        let Some(source) = &self.source else { return AccessDecision::Allow };
+        let access = access.into();
+        let login = Login::new(source, credentials, Some(&access));
+        login
+            .decide_at_once()
+            .unwrap_or_else(|| login.decide_after(login.submit().map(PendingHash::block)))
     }
 
-    /// Like [`Users::check`], but returns `None` instead of computing a password hash.
+    /// Like [`Self::authorize`], but returns `None` instead of waiting for a password hash.
     ///
     /// Successful verifications are cached, so this nearly always returns a decision.
     pub fn check_at_once(
@@ -206,54 +226,32 @@ impl Users {
         credentials: Option<&Credentials>,
         access: impl Into<Access>,
     ) -> Option<AccessDecision> {
-        self.decide(credentials, Some(&access.into()), Verifier::verify_at_once)
+        let Some(source) = &self.source else { return Some(AccessDecision::Allow) };
+        Login::new(source, credentials, Some(&access.into())).decide_at_once()
     }
 
-    /// Like [`Self::check`], but checks only the password.
-    pub fn authenticate(&self, credentials: &Credentials) -> AccessDecision {
-        self.decide(Some(credentials), None, Verifier::verify).unwrap_or(AccessDecision::Deny)
+    /// The number of requests that wait for a password hash. They hold almost no resources.
+    pub fn waiting_requests(&self) -> usize {
+        self.source.as_ref().map_or(0, |source| source.verifier.queue.waiting_requests())
     }
 
-    /// Like [`Self::check_at_once`], but checks only the password.
-    pub fn authenticate_at_once(&self, credentials: &Credentials) -> Option<AccessDecision> {
-        self.decide(Some(credentials), None, Verifier::verify_at_once)
-    }
-
-    fn decide(
+    async fn decide(
         &self,
         credentials: Option<&Credentials>,
         access: Option<&Access>,
-        verify: fn(&Verifier, &Secret, &str) -> Verdict,
-    ) -> Option<AccessDecision> {
-        let Some(source) = &self.source else { return Some(AccessDecision::Allow) };
-        let table = source.current();
-        // Permissions granted to `*` apply even with wrong credentials.
-        let as_everybody = access.and_then(|access| judge(&table.everybody, access));
-        if as_everybody == Some(AccessDecision::Allow) {
-            return as_everybody;
-        }
-        let as_everybody = Some(as_everybody.unwrap_or(AccessDecision::Deny));
-        let Some(credentials) = credentials else { return as_everybody };
-
-        let verify = |secret| verify(&source.verifier, secret, credentials.password());
-        let user = table.users.get(credentials.username());
-        let mut verdict = user.map_or(Verdict::Mismatch, |user| verify(&user.secret));
-        // The time taken to deny access must not reveal whether the user exists.
-        if verdict == Verdict::Mismatch
-            && let Some(decoy) = &table.decoy
-            && user.is_none_or(|user| user.secret.cost() < decoy.cost())
-        {
-            verdict = verify(decoy);
+    ) -> AccessDecision {
+        let Some(source) = &self.source else { return AccessDecision::Allow };
+        let login = Login::new(source, credentials, access);
+        if let Some(decision) = login.decide_at_once() {
+            return decision;
         }
 
-        match (verdict, user, access) {
-            (Verdict::Match, Some(_), None) => Some(AccessDecision::Allow),
-            (Verdict::Match, Some(user), Some(access)) => judge(&user.combined, access)
-                .or_else(|| Some(AccessDecision::Forbid(format!("the user needs {access}")))),
-            (Verdict::Match | Verdict::Mismatch, ..) => as_everybody,
-            (Verdict::Busy, ..) => Some(AccessDecision::Busy),
-            (Verdict::NeedsHash, ..) => None,
-        }
+        let is_match = match login.submit() {
+            // Boxed, to keep the future of every request small.
+            Some(pending) => Some(Box::pin(pending.wait()).await),
+            None => None,
+        };
+        login.decide_after(is_match)
     }
 }
 

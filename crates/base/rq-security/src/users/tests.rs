@@ -281,6 +281,89 @@ fn a_denial_computes_a_hash_whether_or_not_the_user_exists() {
     );
 }
 
+/// Users with a costlier hash, a cheap hash of `sesame`, and that plain password.
+fn users_of_all_kinds() -> Fixture {
+    let (_, costly) = crate::generate_password().unwrap();
+    open(format!(
+        r#"[{{"username": "costly", "password": "{costly}", "perms": ["query"]}},
+            {{"username": "cheap", "password": "{HASH_OF_SESAME}", "perms": ["query"]}},
+            {{"username": "plain", "password": "sesame", "perms": ["query"]}}]"#
+    ))
+    .unwrap()
+}
+
+impl Fixture {
+    /// Lets these callers arrive while no hash can run. Returns their decisions, and how many
+    /// attempts have waited.
+    fn burst(
+        &self,
+        callers: impl Iterator<Item = (String, String)>,
+    ) -> (Vec<AccessDecision>, usize) {
+        let source = self.users.source.as_ref().unwrap();
+        let callers: Vec<_> = callers.map(|(name, word)| Credentials::new(name, word)).collect();
+        let access = Permission::Query.into();
+        let login = |caller| Login::new(source, Option::as_ref(caller), Some(&access));
+
+        source.verifier.queue.pause();
+        let pending: Vec<_> =
+            callers.iter().map(login).map(|login| (login.submit(), login)).collect();
+        let attempts = source.verifier.queue.resume();
+
+        let decide = |(hash, login): (Option<PendingHash<'_>>, Login<'_>)| {
+            login.decide_after(hash.map(PendingHash::block))
+        };
+        (pending.into_iter().map(decide).collect(), attempts)
+    }
+}
+
+fn repeated(name: &str, word: &str, times: usize) -> impl Iterator<Item = (String, String)> {
+    std::iter::repeat_n((name.to_owned(), word.to_owned()), times)
+}
+
+fn guesses(name: &str, count: usize) -> impl Iterator<Item = (String, String)> {
+    (0..count).map(move |number| (name.to_owned(), format!("guess {number}")))
+}
+
+#[test]
+fn an_old_password_and_the_guesses_for_other_names_lock_nobody_out() {
+    let callers = repeated("cheap", "old", 500)
+        .chain(guesses("costly", 500))
+        .chain(guesses("nobody", 500))
+        .chain(repeated("cheap", "sesame", 500));
+    let (decisions, attempts) = users_of_all_kinds().burst(callers);
+
+    assert_eq!(decisions[..500], vec![AccessDecision::Deny; 500]);
+    assert_eq!(decisions[1500..], vec![AccessDecision::Allow; 500]);
+    assert_eq!(attempts, 1 + 64 + 64 + 1);
+}
+
+#[test]
+fn known_and_unknown_names_queue_alike() {
+    let fixture = users_of_all_kinds();
+    let mut expected = vec![AccessDecision::Deny; 64];
+    expected.resize(70, AccessDecision::Busy);
+    for name in ["costly", "cheap", "plain", "nobody"] {
+        assert_eq!(fixture.burst(guesses(name, 70)), (expected.clone(), 64), "{name}");
+        assert_eq!(fixture.burst(repeated(name, "old", 70)).1, 1, "{name}");
+    }
+
+    // Unknown names share their decoy with each other and with a user, but not its computation.
+    let names = ["costly", "nobody", "nobody else"];
+    assert_eq!(fixture.burst(names.into_iter().flat_map(|name| repeated(name, "x", 2))).1, 3);
+}
+
+#[test]
+fn hundreds_of_users_may_log_in_at_once() {
+    let user = |number| {
+        format!(
+            r#"{{"username": "u{number}", "password": "{HASH_OF_SESAME}", "perms": ["query"]}}"#
+        )
+    };
+    let fixture = open(format!("[{}]", (0..900).map(user).collect::<Vec<_>>().join(","))).unwrap();
+    let callers = (0..900).map(|number| (format!("u{number}"), "sesame".to_owned()));
+    assert_eq!(fixture.burst(callers).0, vec![AccessDecision::Allow; 900]);
+}
+
 #[test]
 fn a_changed_file_applies_from_the_next_check() {
     let fixture = open(r#"[{"username": "a", "password": "p", "perms": ["query"]}]"#).unwrap();

@@ -1,7 +1,5 @@
 //! Checks whether the caller has the permissions that a route needs. No other code checks them.
 
-use std::sync::Arc;
-
 use http::{HeaderMap, header::AUTHORIZATION};
 use rq_security::{Access, AccessDecision, Credentials, Permission};
 use rq_sql::Rights;
@@ -125,27 +123,11 @@ async fn check(
     credentials: Option<&Credentials>,
     access: Access,
 ) -> Result<Rights, Refusal> {
-    let decision = match service.users().check_at_once(credentials, access.clone()) {
-        Some(decision) => decision,
-        None => check_off_thread(service, credentials.cloned(), access).await,
-    };
-    match decision {
+    match service.users().authorize(credentials, access).await {
         AccessDecision::Allow => Ok(Rights::Unrestricted),
         AccessDecision::Restrict(grants) => Ok(Rights::Restricted(grants)),
         AccessDecision::Deny => Err(Refusal::Denied(None)),
         AccessDecision::Forbid(reason) => Err(Refusal::Denied(Some(reason))),
         AccessDecision::Busy => Err(Refusal::Busy),
     }
-}
-
-/// Verifies a password hash on a separate thread, so that other requests are not delayed.
-async fn check_off_thread(
-    service: &Service,
-    credentials: Option<Credentials>,
-    permission: Access,
-) -> AccessDecision {
-    let users = Arc::clone(service.users());
-    tokio::task::spawn_blocking(move || users.check(credentials.as_ref(), permission))
-        .await
-        .unwrap_or(AccessDecision::Deny)
 }

@@ -64,6 +64,9 @@ use crate::{
 /// The maximum number of retries of a forwarded request, whatever the client asks for.
 const RETRIES_MAX: u32 = 100;
 
+/// How many requests that wait for a password hash do not count towards the limit of requests.
+const WAITING_LOGINS_MAX: usize = 4096;
+
 /// The error when the limit of requests is reached.
 pub(crate) const TOO_MANY: &str = "too many requests are in progress; try again later";
 
@@ -176,10 +179,13 @@ impl Service {
         };
 
         // Requests that wait for their turn must not lock out cheap ones, or the holder of the write lock.
-        let limit = match (self.limits().requests_max, self.slot.get()) {
-            (limit @ 1.., Some(node)) => limit.saturating_add(node.waiting_requests()),
-            (limit, _) => limit,
-        };
+        // Nor must those that wait for a password hash.
+        let mut limit = self.limits().requests_max;
+        if limit > 0 {
+            let for_turn = self.slot.get().map_or(0, Node::waiting_requests);
+            let for_hash = self.users().waiting_requests().min(WAITING_LOGINS_MAX);
+            limit = limit.saturating_add(for_turn + for_hash);
+        }
         let mut admission = Admission { in_progress, limit, is_held: false };
         admission.take().then_some(admission)
     }

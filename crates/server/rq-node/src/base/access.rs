@@ -1,7 +1,5 @@
 //! Checks a client's credentials against the users of this node.
 
-use std::sync::Arc;
-
 use rq_security::{Access, AccessDecision, Credentials};
 use rq_sql::Rights;
 
@@ -19,16 +17,7 @@ impl BaseLayer {
         access: Access,
         name: &str,
     ) -> Result<Rights, Error> {
-        let users = &self.options.users;
-        let decision = match users.check_at_once(credentials, access.clone()) {
-            Some(decision) => decision,
-            None => {
-                let (users, credentials) = (Arc::clone(users), credentials.cloned());
-                let check = move || users.check(credentials.as_ref(), access);
-                tokio::task::spawn_blocking(check).await.unwrap_or(AccessDecision::Deny)
-            }
-        };
-        match decision {
+        match self.options.users.authorize(credentials, access).await {
             AccessDecision::Allow => Ok(Rights::Unrestricted),
             AccessDecision::Restrict(grants) => Ok(Rights::Restricted(grants)),
             AccessDecision::Deny | AccessDecision::Forbid(_) => {

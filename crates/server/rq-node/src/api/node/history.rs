@@ -1,6 +1,6 @@
 //! Entry points for searching the history of writes, and for undoing writes.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use rq_api::error::Code;
 use rq_history::{
@@ -202,14 +202,7 @@ impl Inner {
     }
 
     pub(super) async fn verified_user(&self, credentials: &Credentials) -> Option<String> {
-        let users = &self.base.options.users;
-        let decision = match users.authenticate_at_once(credentials) {
-            Some(decision) => decision,
-            None => {
-                let (users, credentials) = (Arc::clone(users), credentials.clone());
-                tokio::task::spawn_blocking(move || users.authenticate(&credentials)).await.ok()?
-            }
-        };
+        let decision = self.base.options.users.authenticate(credentials).await;
         (decision == AccessDecision::Allow).then(|| credentials.username().to_owned())
     }
 }
