@@ -4,6 +4,7 @@
 use std::{path::Path, process::Command, thread, time::Duration};
 
 use rq_tests::{Node, cluster::Disk, wait_until};
+use rustix::process::Signal;
 use serde_json::json;
 
 use crate::{Suite, desk::Desk};
@@ -19,6 +20,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite("full_btrfs::the_last_byte_kills_no_node_with_a_foreign_index", || {
             take_last_byte(true);
         }),
+        suite("full_btrfs::the_space_of_the_wal_returns_without_a_periodic_commit", release_wal),
         suite("full_btrfs::a_used_up_quota_kills_no_node", use_up_quota),
         suite("full_btrfs::uploads_to_another_subvolume_refuse_no_write", uploads_stop),
     ]
@@ -82,6 +84,41 @@ fn take_last_byte(is_index_foreign: bool) {
     if let Some(mut program) = other_program {
         program.wait().unwrap();
     }
+}
+
+/// The node empties its WAL to stay above its limit, and nothing else makes btrfs commit.
+fn release_wal() {
+    const LIMIT: u64 = 8 * MB;
+
+    let disk = Disk::create_btrfs(300 * MB).unwrap();
+    let directory = disk.path().join("data");
+    let desk = Desk::new();
+    desk.ok(&format!("mount -o remount,commit=3600 {}", disk.path().display()));
+    desk.ok(&format!("mkdir {0} && chattr +C {0}", directory.display()));
+    let flags = [format!("-limit-free-space={LIMIT}"), "-history-keep=0".to_owned()];
+    let mut node = Node::builder().directory(&directory).flags(flags).errors_expected().start();
+
+    // The file of the WAL keeps its size after the checkpoint that these rows cause.
+    let rows =
+        "CREATE TABLE files AS WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 20)
+        SELECT zeroblob(1000000) FROM c";
+    node.execute(&json!(["CREATE TABLE t (x)", rows]).to_string());
+    let file_bytes = |name| directory.join(name).metadata().unwrap().len();
+    let wal_bytes = || file_bytes("db.sqlite-wal");
+    wait_until("the WAL is checkpointed", || file_bytes("db.sqlite") > 20 * MB);
+    assert!(wal_bytes() > LIMIT, "{}", wal_bytes());
+
+    // The node must not act before the disk is filled, because filling it syncs.
+    node.process().signal(Signal::STOP);
+    disk.allocate_all_but(2 * MB);
+    node.process().signal(Signal::CONT);
+
+    wait_until("the WAL is emptied", || wal_bytes() < MB);
+    wait_until("its space is free", || {
+        let space = rustix::fs::statvfs(&directory).unwrap();
+        space.f_bavail * space.f_frsize > LIMIT
+    });
+    wait_until("writes are accepted", || node.post("/db/execute", INSERT).status == 200);
 }
 
 /// The quota of a subvolume is used up, while the disk reports plenty of free space.

@@ -67,6 +67,11 @@ pub trait Files: Debug + Send + Sync {
     fn total_space(&self, _path: &Path) -> io::Result<u64> {
         Err(io::ErrorKind::Unsupported.into())
     }
+    /// Makes [`Self::free_space`] include what was truncated or removed so far, which may block.
+    /// Returns whether the file system of `directory` needs that.
+    fn settle_free_space(&self, _directory: &Path) -> io::Result<bool> {
+        Ok(false)
+    }
 }
 
 /// An entry in a directory.
@@ -144,6 +149,18 @@ impl Files for RealFiles {
     fn total_space(&self, path: &Path) -> io::Result<u64> {
         let statistics = statistics_of(path)?;
         Ok(statistics.f_blocks.saturating_mul(statistics.f_frsize))
+    }
+
+    /// btrfs returns freed space only when it commits its transaction, by default every 30 seconds.
+    /// Elsewhere a sync would only wait for the writes of other programs.
+    #[cfg(target_os = "linux")]
+    fn settle_free_space(&self, directory: &Path) -> io::Result<bool> {
+        const BTRFS: i128 = 0x9123_683e;
+        if i128::from(rustix::fs::statfs(directory)?.f_type) != BTRFS {
+            return Ok(false);
+        }
+        rustix::fs::syncfs(fs::File::open(directory)?)?;
+        Ok(true)
     }
 }
 

@@ -31,6 +31,8 @@ pub(crate) struct DiskGauge {
     capacity: AtomicU64,
     database_bytes: AtomicU64,
     history_bytes: AtomicU64,
+    /// What the database, the WAL and the history took at the last [`Self::settle_after_release`].
+    releasable_bytes: AtomicU64,
     is_wal_held: AtomicBool,
     /// Each reader that has its own limit for the WAL holds a clone.
     limited_readers: Arc<()>,
@@ -47,6 +49,7 @@ impl DiskGauge {
             capacity: AtomicU64::new(UNKNOWN),
             database_bytes: AtomicU64::new(0),
             history_bytes: AtomicU64::new(0),
+            releasable_bytes: AtomicU64::new(0),
             is_wal_held: AtomicBool::new(false),
             limited_readers: Arc::default(),
         })
@@ -97,6 +100,33 @@ impl DiskGauge {
         }
         // Another thread may be recording its own measurement.
         Disk { free, wal: files.saturating_sub(self.database_bytes()), ..self.last() }
+    }
+
+    /// Waits until the file system has returned the space that this node has given up, and measures
+    /// it. Until then, that space is in neither the files nor the free space. This may block.
+    pub(crate) fn settle(&self) {
+        let before = self.files.free_space(&self.directory).unwrap_or(UNKNOWN);
+        match self.files.settle_free_space(&self.directory) {
+            Ok(true) => {
+                let after = self.measure().free;
+                if after >= before.saturating_add(RELEASE_BYTES_MIN) {
+                    let message = "a sync of the file system has returned freed space";
+                    tracing::info!(component = "store", before, after, "{message}");
+                }
+            }
+            Ok(false) => {}
+            Err(error) => tracing::debug!(component = "store", "cannot sync the disk: {error}"),
+        }
+    }
+
+    /// Calls [`Self::settle`] if space is short, and the node's files have shrunk since the last call.
+    pub(crate) fn settle_after_release(&self) {
+        let disk = self.last();
+        let bytes = self.file_bytes("db.sqlite") + self.file_bytes("db.sqlite-wal") + disk.history;
+        let released = self.releasable_bytes.swap(bytes, Relaxed).saturating_sub(bytes);
+        if released >= RELEASE_BYTES_MIN && disk.free < disk.growth_floor() {
+            self.settle();
+        }
     }
 
     /// The free space as of the last measurement, if that has succeeded.

@@ -227,7 +227,7 @@ impl Disk {
         self.free.saturating_sub(record.bytes) >= kept && queue <= queue_max.max(self.free)
     }
 
-    fn growth_floor(self) -> u64 {
+    pub(super) fn growth_floor(self) -> u64 {
         self.limit.max(GROWTH_BYTES_MIN)
     }
 }

@@ -101,6 +101,7 @@ impl CheckpointTask {
         let wal_growth_max = self.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
         self.parts.reclaim_space(wal_growth_max, &self.health);
         self.parts.truncate_if_requested(wal_growth_max);
+        self.health.gauge.settle_after_release();
         self.parts.close_idle_readers();
     }
 }

@@ -54,6 +54,9 @@ impl SpaceRecovery {
         if self.attempts > 2 {
             history.release_bytes(RELEASED_BYTES_MIN << self.attempts.min(32));
         }
+
+        // The writer refuses an entry by the measured space, so it would never make btrfs reclaim any.
+        gauge.settle();
         self.attempts <= 3
     }
 }
