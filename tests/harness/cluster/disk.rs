@@ -59,7 +59,9 @@ impl Disk {
     /// # Errors
     /// A command is missing, the kernel lacks btrfs, or the user may not mount.
     pub fn create_btrfs(bytes: u64) -> Result<Self, String> {
-        Self::format(bytes, "mkfs.btrfs", &["-q", "--metadata", "single"])
+        // With `--metadata single`, only 8 MiB would be set aside for metadata. If the data takes the
+        // rest of the disk, btrfs may then report no free space, however much is deleted.
+        Self::format(bytes, "mkfs.btrfs", &["-q", "--metadata", "dup"])
     }
 
     fn format(bytes: u64, program: &str, options: &[&str]) -> Result<Self, String> {
