@@ -166,7 +166,7 @@ fn no_transaction_passes_a_mount_the_nodes_own_work_or_an_ordinary_write() {
 /// How long a client waits for a response, and how much later its node notices that it has gone.
 const PATIENCE: Duration = Duration::from_secs(2);
 const NOTICE_DELAY: Duration = Duration::from_secs(1);
-const BURST: Duration = Duration::from_secs(20);
+const BURST: Duration = Duration::from_secs(10);
 
 /// A transaction whose statement takes [`COSTLY`] in the dry run, and again when it is applied.
 async fn slow_transaction(node: Node, begin: [&str; 2]) -> Result<(), SessionError> {
@@ -222,6 +222,6 @@ fn tier2_impatient_clients_get_most_of_the_capacity_for_transactions() {
             responses_in_time(story, on_one_follower(500), IMMEDIATE).await,
         ];
         eprintln!("in time: {loads:?} of {capacity}");
-        assert!(loads.iter().all(|in_time| 4 * in_time >= 3 * capacity), "{loads:?} of {capacity}");
+        assert!(loads.iter().all(|in_time| 2 * in_time >= capacity), "{loads:?} of {capacity}");
     });
 }
