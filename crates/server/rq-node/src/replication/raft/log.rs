@@ -202,6 +202,19 @@ impl LogStore {
         self.read_range(start, end)
     }
 
+    /// Completes the purge after an installed snapshot, if the log ends before the snapshot with an
+    /// entry of a later term. At start, openraft compares terms first, and so would keep that log,
+    /// to which nothing can be appended.
+    async fn purge_stale_tail(&mut self) -> io::Result<()> {
+        let applied = self.progress.applied();
+        match self.log.state().last {
+            Some(last) if last.index < applied.index && last.term > applied.term => {
+                self.purge(log_id(applied)).await
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The bytes of payloads kept until they are applied.
     #[cfg(test)]
     pub(crate) fn unapplied_bytes(&self) -> usize {
@@ -331,6 +344,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
+        self.purge_stale_tail().await?;
         let state = self.log.state();
         let id = |at: Position| log_id(EntryId { term: at.term, index: at.index });
         let purged = state.purged.map(id);

@@ -16,6 +16,7 @@ mod reads;
 mod recovery;
 mod revalidation;
 mod rpc;
+mod stale_tail;
 mod transactions;
 
 use std::time::Duration;
