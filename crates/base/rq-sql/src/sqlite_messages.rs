@@ -204,6 +204,11 @@ pub fn mismatched_index(problem: &str) -> Option<&str> {
         .or_else(|| Some(problem.strip_prefix("index ")?.rsplit_once(" stores an imprecise ")?.0))
 }
 
+/// Whether the integrity check has found two rows with the same key in a unique index.
+pub fn is_duplicate_entry(problem: &str) -> bool {
+    problem.starts_with("non-unique entry in index ")
+}
+
 /// Whether the integrity check has only found a row that violates a constraint or a type, as a row
 /// older than the constraint may.
 pub fn is_nonconforming_row(problem: &str) -> bool {

@@ -27,7 +27,7 @@ use crate::{
     copy::{
         dump::{self, DumpError},
         indexes::{Sums, ordinary_tables, sums_of_indexes, sums_of_rows},
-        integrity::CheckReport,
+        integrity::{CheckReport, with_remedy},
         read_ahead::ReadAhead,
         script::{ScriptError, run_script},
     },
@@ -353,7 +353,10 @@ fn run_integrity_check(
             let message = name_at(row, 0)?;
             if !report.accept(connection, &message) {
                 corruption::count_error();
-                return Err(SqliteError { code: ffi::SQLITE_CORRUPT, message });
+                return Err(SqliteError {
+                    code: ffi::SQLITE_CORRUPT,
+                    message: with_remedy(message),
+                });
             }
             count += 1;
         }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use rq_sql::{
     schema::TableDefinition,
     sqlite_messages::{
-        is_nonconforming_row, is_unchecked_search_table, mismatched_index, stale_search_table,
+        is_duplicate_entry, is_nonconforming_row, is_unchecked_search_table, mismatched_index,
+        stale_search_table,
     },
 };
 use rusqlite::Connection;
@@ -14,6 +15,7 @@ use rusqlite::Connection;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CheckReport {
     /// The indexes whose entries depend on functions or collations, and differ from what this SQLite computes.
+    /// The cause is another SQLite, an application, or a fault that `build/fixes` has fixed since.
     pub differing_indexes: BTreeSet<String>,
     /// The tables whose indexes and constraints need a function, collation or module that is missing here.
     pub unchecked_tables: BTreeSet<String>,
@@ -28,7 +30,7 @@ impl CheckReport {
         let findings = [
             (
                 &self.differing_indexes,
-                "another SQLite computed these indexes differently; unless only that application uses them, run REINDEX after a restore",
+                "these indexes do not match their rows, so queries may miss rows; unless an application computes them with its own functions, run REINDEX on the source database, and run REINDEX after a restore",
             ),
             (
                 &self.unchecked_tables,
@@ -75,6 +77,14 @@ impl CheckReport {
             None => problem == "ok" || is_nonconforming_row(problem),
         }
     }
+}
+
+/// Adds the remedy to a report of damage, if a fault of rules 11 and older can have caused it on all nodes.
+pub(super) fn with_remedy(problem: String) -> String {
+    if !is_duplicate_entry(&problem) {
+        return problem;
+    }
+    format!("{problem}; if all nodes report this, delete the duplicate rows and run REINDEX")
 }
 
 /// Whether a full-text table has no rows from which to rebuild its index, which is then the only copy.
