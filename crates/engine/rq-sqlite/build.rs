@@ -6,6 +6,8 @@
 mod arithmetic;
 #[path = "build/charges.rs"]
 mod charges;
+#[path = "build/fixes/mod.rs"]
+mod fixes;
 #[path = "build/patches.rs"]
 mod patches;
 
@@ -46,8 +48,8 @@ fn main() {
     assert!(!folder.is_empty(), "libsqlite3-sys was built for build scripts without its source");
     let source = fs::read_to_string(Path::new(folder).join("sqlite3.c")).expect("SQLite's source");
     let out = env::var("OUT_DIR").expect("Cargo sets OUT_DIR");
-    fs::write(Path::new(&out).join("sqlite3.c"), arithmetic::apply(patches::apply(source)))
-        .expect("a writable OUT_DIR");
+    let patched = fixes::apply(&arithmetic::apply(patches::apply(source)));
+    fs::write(Path::new(&out).join("sqlite3.c"), patched).expect("a writable OUT_DIR");
     let mut build = cc::Build::new();
     build.file("src/c/sqlite.c").include(out).include(folder).warnings(false).debug(false);
     for (name, value) in OPTIONS {

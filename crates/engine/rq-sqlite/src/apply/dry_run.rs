@@ -31,6 +31,7 @@ use crate::{
     },
     error::{LocalError, SqliteError},
     ids::{IdRange, raise_floors},
+    limits::meter::Meter,
     read::readers::CancelFlag,
     rules::{PLAIN_SQL, RULES_5, statement_rules},
     transcript::{RecordedStep, Transcript},
@@ -334,6 +335,7 @@ impl DryRun {
     ) -> Result<T, DryRunStop> {
         let Self { transcript, valid_at, writes, settings, plan, suspended, has_moved_rows } = self;
         let request = request(transcript.session);
+        let _rules = Meter::follow(session.rules());
         session.enter_thread();
         if suspended.is_none() {
             session.changes.listen(false);

@@ -16,6 +16,7 @@ use crate::{
     entry::{Applied, Counters, Entry, EntryTransaction, RequestOutcome, Settings, TimedOutcome},
     error::{LocalError, SqliteError},
     ids::raise_floors,
+    limits::meter::Meter,
     transcript::Transcript,
 };
 
@@ -51,6 +52,7 @@ impl Writer {
         steps_max: u64,
     ) -> Result<Vec<GroupVerdict>, LocalError> {
         self.end_dry_run()?;
+        let _rules = Meter::follow(self.session.rules());
         let verdicts = self.validate_members(transcripts, settings, steps_max);
         let rollback = self.session.roll_back();
         rollback.and(verdicts).map_err(|error| error.into_local("validating transactions"))

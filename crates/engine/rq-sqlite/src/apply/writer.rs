@@ -173,6 +173,7 @@ impl Writer {
         session.proposed_schema_limit = crate::schema::schema_memory::limit(options.write_memory);
         session.tree_versions.commit(stored.applied.map_or(0, |id| id.index));
         session.set_rules(stored.rules)?;
+        readers.set_database_rules(stored.rules);
         readers
             .listeners()
             .restart_history(session.connection(), stored.applied.unwrap_or_default());
@@ -322,7 +323,7 @@ impl Writer {
             self.session.tree_versions.record_unknown_write();
             self.session.tree_versions.commit(entry.id.index);
         }
-        let _rules = Meter::for_entry(self.session.rules());
+        let _rules = Meter::follow(self.session.rules());
         debug_assert!(
             !entry.operation.runs_sql() || self.rules >= entry.rules,
             "an entry is never applied by older rules than it names"

@@ -21,7 +21,7 @@ typedef struct {
   RqScope scope;
   long long work;     /* Since the outermost metered function was entered */
   long long slack;    /* Work that is allowed beyond RQ_WORK_MAX */
-  unsigned int rules; /* The apply rules; 0 except on the writer */
+  unsigned int rules; /* The apply rules; 0, which means the newest, outside entries and reads */
   int is_unlimited;
   int was_too_deep;
   int has_stopped;    /* An allocation was refused */

@@ -34,8 +34,8 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    /// Sets the rules for the writer's own statements, which flush full-text indexes and rebuild the file.
-    pub(crate) fn for_entry(rules: u32) -> Self {
+    /// Sets the rules for a read, or for the writer's own statements, which flush full-text indexes and rebuild the file.
+    pub(crate) fn follow(rules: u32) -> Self {
         Self { rules, outer_rules: rq_set_meter(rules, 0) }
     }
 

@@ -24,6 +24,7 @@ use self::control::StopReason;
 use crate::{
     entry::SessionState,
     functions,
+    limits::meter::Meter,
     memory::{self, Account, Charge},
     read::readers::{CancelFlag, QueryError, Reader, Readers, WaitLimit},
     vfs::disk_full::Allowance,
@@ -152,6 +153,7 @@ impl Readers {
         query: &Query<'_>,
         sink: &mut dyn ResultSink,
     ) -> Result<QueryEnd, QueryError> {
+        let _rules = Meter::follow(reader.rules);
         let counters = query.session.unwrap_or_default().counters;
         functions::set_counters(&reader.connection, counters);
         functions::set_total_changes(
@@ -194,6 +196,7 @@ impl Readers {
         let loan = self.take(timeout, None)?;
         let mut loan = loan.ok_or(QueryError::NoConnectionInTime)?;
         let _account = Account::open(Charge::Held);
+        let _rules = Meter::follow(loan.reader().rules);
         Ok(loan.reader().classify(&statement.sql))
     }
 }

@@ -5,6 +5,7 @@
 //! request. While the last step of a checkpoint runs, new reads are paused briefly ([`Readers::hold`]). Otherwise a
 //! read waits only when all connections are in use.
 
+mod rules;
 pub(crate) mod snapshot;
 mod statistics;
 
@@ -23,7 +24,7 @@ use rq_sql::SqlError;
 use rq_sync::lock;
 use thiserror::Error;
 
-use self::statistics::LoadedStatistics;
+use self::{rules::ReadRules, statistics::LoadedStatistics};
 use crate::{
     connection::{self, ReaderAuthorizer, VfsConnection},
     entry::context::EntryContext,
@@ -124,6 +125,7 @@ struct Pool {
     schema_gauge: Arc<SchemaGauge>,
     /// The number of commits that may have changed the planner's statistics.
     statistics_epoch: AtomicU64,
+    rules: ReadRules,
     /// Kept here because the pool outlives a writer whose database is replaced.
     id_reservations: Arc<IdReservations>,
     /// The value returned for `PRAGMA foreign_keys`.
@@ -170,6 +172,8 @@ pub(crate) struct Reader {
     /// The origin of `total_changes()`. On the connection of a snapshot, also the clock and the randomness of SQL.
     pub(crate) entry_context: Arc<EntryContext>,
     statistics: LoadedStatistics,
+    /// The apply rules under which statements are compiled and run.
+    pub(crate) rules: u32,
     pub(crate) connection: VfsConnection,
 }
 
@@ -238,6 +242,7 @@ impl Readers {
             snapshots_max: options.snapshots_max.max(1),
             schema_gauge: Arc::default(),
             statistics_epoch: AtomicU64::new(0),
+            rules: ReadRules::new(),
             id_reservations: Arc::default(),
             foreign_keys: options.foreign_keys,
             temporary_bytes: options.read_temporary_bytes,
@@ -431,6 +436,7 @@ impl Readers {
         state.busy.push((Instant::now(), Arc::clone(&reader.control)));
         drop(state);
         let mut loan = PooledConnection { pool: &self.pool, reader: Some(reader), snapshot: None };
+        loan.reader().refresh_rules(&self.pool);
         loan.reader().refresh_statistics(&self.pool);
         Ok(Some(loan))
     }
@@ -551,6 +557,7 @@ impl Reader {
             watch,
             entry_context,
             statistics,
+            rules: pool.rules.current(),
             connection,
         })
     }

@@ -11,7 +11,7 @@ use std::{
 use rq_sql::{Column, End, ResultSink, Rights, SinkError, Statement, ValueRef};
 use rq_sqlite::{
     Applied, ApplyError, FaultDisk, FaultHook, FileOperation, OLDEST_RULES, Options, Query,
-    ResultLimits, Verdict, WriterOptions,
+    RULES_11, ResultLimits, Verdict, WriterOptions,
 };
 
 use crate::{
@@ -183,6 +183,8 @@ impl Run {
             // A cluster that is being upgraded.
             if number < IMAGE_EVERY {
                 item.rules = OLDEST_RULES;
+            } else if number < 3 * IMAGE_EVERY {
+                item.rules = RULES_11;
             }
             if number > IMAGE_EVERY + 10 && self.dice.chance(15) {
                 self.run_on_mount(&mut item);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rq_sql::{End, Outcome, Value};
-use rq_sqlite::{ApplyError, NEWEST_RULES, SESSIONS};
+use rq_sqlite::{ApplyError, RULES_11, SESSIONS};
 
 use crate::{
     changes::RecordingListener,
@@ -298,10 +298,11 @@ fn older_rules_store_the_values_of_their_sqlite() {
         ("round(0.49999999999999994)", "1", "0"),
         ("atan2(round(-0.001, 2), -1) > 0", "0", "1"),
         ("atan2(abs(0.0 * -1), -1) > 0", "0", "1"),
+        // Rules 12 store the integer again; see `fixes/values.sql`.
         ("0.0 * -1", "0", "0.0"),
     ] {
         let insert = format!("INSERT INTO t VALUES ({expression})");
-        for (rules, expected) in [(SESSIONS, old), (NEWEST_RULES, new)] {
+        for (rules, expected) in [(SESSIONS, old), (RULES_11, new)] {
             let stored =
                 value_of(rules, &["CREATE TABLE t (a NUMERIC)", &insert, "SELECT quote(a) FROM t"]);
             assert_eq!(stored, Value::Text(expected.into()), "{expression} under rules {rules}");

@@ -137,7 +137,8 @@ fn string(dice: &mut Rng) -> Statement {
 fn statement(dice: &mut Rng) -> String {
     match dice.below(100) {
         0..30 => rows(dice),
-        30..45 => by_plan(dice),
+        30..42 => by_plan(dice),
+        42..45 => by_rules(dice),
         45..55 => full_text(dice),
         55..65 => control(dice),
         65..75 => definition(dice),
@@ -206,6 +207,22 @@ fn by_plan(dice: &mut Rng) -> String {
             .to_owned(),
         _ => format!("DELETE FROM log WHERE n IN (SELECT n FROM log WHERE x > {x} LIMIT 20)"),
     }
+}
+
+/// Writes whose effect differs between rules 11 and 12. The texts repeat, so that they are cached.
+fn by_rules(dice: &mut Rng) -> String {
+    dice.pick(&[
+        "INSERT INTO p VALUES (0 * -0.5) ON CONFLICT DO NOTHING",
+        "INSERT INTO log (what, x) SELECT 'ahead', count(*) FILTER (WHERE id % 2 = 0) \
+         OVER (ORDER BY id ROWS BETWEEN 1 FOLLOWING AND 2 FOLLOWING) FROM t LIMIT 3",
+        "WITH sorted AS (SELECT DISTINCT id, a FROM t ORDER BY a) INSERT INTO log (what, x) \
+         SELECT 'top', id FROM sorted WHERE a = (SELECT max(a) FROM sorted) ORDER BY id LIMIT 2",
+        "INSERT INTO log (what, x) SELECT 'kinds', count(DISTINCT a) FILTER (WHERE id % 3 = 0) FROM t",
+        "INSERT INTO log (what, x) VALUES (date('23:00-02:00', 'start of day'), printf('%.15g', random() / 7.0))",
+        "INSERT INTO f (body) VALUES ('returned') RETURNING rowid",
+        "INSERT INTO f (f, rank) VALUES ('pgsz', 65536)",
+    ])
+    .to_owned()
 }
 
 fn full_text(dice: &mut Rng) -> String {

@@ -13,6 +13,7 @@ mod determinism;
 mod dump;
 mod failed_pragma;
 mod faults;
+mod fixes;
 mod fuzz;
 mod harness;
 mod hazards;

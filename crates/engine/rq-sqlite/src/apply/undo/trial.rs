@@ -162,7 +162,7 @@ fn rolled_back<T>(
     session: &mut WriterConnection,
     action: impl FnOnce(&mut WriterConnection) -> Result<T, SqliteError>,
 ) -> Result<T, SqliteError> {
-    let _rules = Meter::for_entry(session.rules());
+    let _rules = Meter::follow(session.rules());
     session.changes.listen(false);
     session.lift_page_limit()?;
     session.schema_changed();

@@ -62,7 +62,7 @@ impl Writer {
         })?;
         if let Some(rules) = rules {
             if self.needs_state_move(rules) {
-                let _rules = Meter::for_entry(rules);
+                let _rules = Meter::follow(rules);
                 self.attempt(id, |writer| writer.move_state(rules))?;
             }
             if self.session.rules() != rules {
@@ -70,6 +70,7 @@ impl Writer {
             }
             debug_assert!(rules >= self.rules, "a database never returns to older rules");
             self.rules = rules;
+            self.readers.set_database_rules(rules);
             if entry.extensions != self.session.extensions() {
                 self.attempt(id, |writer| writer.session.use_extensions(entry.extensions))?;
             }

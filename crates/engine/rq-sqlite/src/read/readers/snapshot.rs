@@ -293,6 +293,7 @@ impl Reader {
 
     /// Begins a read transaction, and returns the index of the last entry that it sees.
     fn begin_snapshot(&mut self, pool: &Pool, limits: &ReadLimits) -> Result<u64, QueryError> {
+        self.refresh_rules(pool);
         self.refresh_statistics(pool);
         let began = self.begin.step();
         self.begin.reset();

@@ -51,7 +51,7 @@ impl Reader {
     }
 
     /// Loads the schema, unless the connection has the current one.
-    fn load_schema(&mut self) -> Result<(), SqliteError> {
+    pub(super) fn load_schema(&mut self) -> Result<(), SqliteError> {
         let probed = self.schema_probe.step();
         self.schema_probe.reset();
         probed.map(drop)

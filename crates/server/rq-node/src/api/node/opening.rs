@@ -84,6 +84,10 @@ impl Node {
         let raft_handler = consensus.handler(Arc::clone(&layers.base.identity), log.clone());
         let receiver = receiver.clone();
         let inner = layers.wire(repair);
+        let replication = Arc::downgrade(&inner.replication);
+        inner.state.engine.readers.follow_cluster_rules(move || {
+            replication.upgrade().map_or(0, |it| it.consensus.rules())
+        });
         // Measure free space now, so that the first write is already checked against it.
         inner.state.space.gauge.measure();
         *lock(&inner.maintenance_threads) = periodic::start(&inner.control.maintainer)
