@@ -23,6 +23,7 @@ jobs:
           - storage
           - determinism
           - sql
+          - answers
           - kill
           - cluster rolling
           - cluster races

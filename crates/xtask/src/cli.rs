@@ -342,6 +342,8 @@ pub(crate) enum Suite {
     Determinism,
     /// Generated SQL neither stops a writer nor makes two writers differ.
     Sql,
+    /// Generated queries have the same results as without indexes and optimizations.
+    Answers,
     /// Crashes of the log alone.
     Storage,
     /// `kill -9` of the real process while writers work.

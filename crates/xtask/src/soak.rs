@@ -27,6 +27,9 @@ const DETERMINISM_SEEDS_PER_RUN: u64 = 20;
 /// The default number of seeds for `sql`.
 const SQL_SEEDS: u64 = 10_000;
 
+/// The default number of databases for `answers`.
+const ANSWER_SEEDS: u64 = 50_000;
+
 /// The default number of logs for `storage`.
 const STORAGE_RUNS: u64 = 20_000;
 
@@ -114,6 +117,13 @@ fn starts(arguments: &SoakArguments, random_seed: u64) -> Vec<TestRun> {
             &["-p", "rq-sqlite", "--test", "apply", "fuzz::tier2_writers"],
             vec![
                 ("RQ_FUZZ_SEEDS", points.unwrap_or(SQL_SEEDS).to_string()),
+                ("RQ_SEED", first.to_string()),
+            ],
+        )],
+        Suite::Answers => vec![optimized(
+            &["-p", "rq-sqlite", "--test", "apply", "answers::queries_give"],
+            vec![
+                ("RQ_ANSWER_SEEDS", points.unwrap_or(ANSWER_SEEDS).to_string()),
                 ("RQ_SEED", first.to_string()),
             ],
         )],
@@ -230,6 +240,7 @@ mod tests {
             (Suite::Crash, "crates/server/rq-node/src/testing/scenarios/crash.rs"),
             (Suite::Determinism, "crates/engine/rq-sqlite/tests/apply/determinism.rs"),
             (Suite::Sql, "crates/engine/rq-sqlite/tests/apply/fuzz.rs"),
+            (Suite::Answers, "crates/engine/rq-sqlite/tests/apply/answers.rs"),
             (Suite::Storage, "crates/engine/rq-storage/src/log/crash.rs"),
             (Suite::Schedules, "crates/server/rq-node/src/testing/scenarios/schedules.rs"),
             (Suite::Kill, "tests/e2e/kill.rs"),

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod altered_search;
+mod answers;
 mod arithmetic;
 mod changes;
 mod complex;
