@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use rq_archive::Service;
 use rq_blob::JobProgress;
 use rq_cdc::{Batch, Config as PushConfig, SendOutcome, Sender};
+use rq_health::details::{ChangeDetails, merge};
 use rq_http::{NodeSlot, ServiceStatus};
 use rq_node::{Node, Recorded};
 use rq_security::{Credentials, Users};
@@ -137,12 +138,11 @@ fn show(
         if !sender.config().service_id().is_empty() {
             status["service_id"] = json!(sender.config().service_id());
         }
-        if let Some(seconds) = progress.stalled_seconds() {
-            status["stalled_seconds"] = json!(seconds);
-        }
-        if let Some(time) = *lock(&last_gap) {
-            status["seconds_since_gap"] = json!(time.elapsed().as_secs());
-        }
+        let details = ChangeDetails {
+            stalled_seconds: progress.stalled_seconds(),
+            seconds_since_gap: lock(&last_gap).map(|time| time.elapsed().as_secs()),
+        };
+        merge(&mut status, json!(details));
         ServiceStatus {
             status,
             counts: json!({

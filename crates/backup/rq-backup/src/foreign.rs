@@ -204,3 +204,43 @@ pub(crate) fn missing_if_denied<T: Default>(
         other => other,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The tools have their own types for this section, in which a renamed key would stay empty.
+    #[test]
+    fn the_tools_find_every_key_of_the_status_that_they_read() {
+        let text = || "text".to_owned();
+        let written = serde_json::json!(crate::backups::Status {
+            upload_destination: text(),
+            stored_as: None,
+            upload_interval: text(),
+            last_upload_time: text(),
+            last_upload_duration: text(),
+            last_index: text(),
+            last_verified_time: Some(text()),
+            last_error_time: None,
+            last_error: Some(text()),
+            stalled_seconds: Some(1),
+            access_verified: true,
+            access_error: Some(text()),
+            pruning_error: Some(text()),
+            foreign: Some(ForeignBackup { url: text(), cluster: text(), index: 2, name: text() }),
+        });
+
+        let public: rq_api::status::Backups = rq_api::status::read(written.clone());
+        assert_eq!(
+            [Some(public.last_upload_time), public.last_verified_time, public.last_error],
+            [Some(text()), Some(text()), Some(text())]
+        );
+
+        // The details write all keys that they know, so merging them changes nothing only if those were all there.
+        let (details, _) =
+            rq_health::details::Details::read(&serde_json::json!({ "auto_backups": written }));
+        let mut merged = written.clone();
+        rq_health::details::merge(&mut merged, serde_json::json!(details.auto_backups));
+        assert_eq!(merged, written);
+    }
+}

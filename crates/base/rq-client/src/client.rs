@@ -397,6 +397,13 @@ impl Client {
         self.decoded(request, |body| serde_json::from_slice(body)).await.map(|(_, status)| status)
     }
 
+    /// Returns the status of a host as JSON. Unlike [`Client::status`], it keeps the values that have an unexpected type.
+    pub async fn status_json(&self) -> Result<serde_json::Value, Error> {
+        let request = Request::get(paths::STATUS);
+        let (_, keys) = self.decoded(request, |body| serde_json::from_slice(body)).await?;
+        Ok(serde_json::Value::Object(keys))
+    }
+
     /// Returns all members, including read replicas, as reported by the best-informed host. Each host gets at most
     /// `timeout`.
     pub async fn nodes(&self, timeout: Duration) -> Result<Vec<Node>, Error> {

@@ -4,8 +4,6 @@ use rq_api::status::friendly_bytes;
 use rq_mount_protocol::MissingWrites;
 pub use rq_mount_protocol::{ApplicationState, ApplicationStatus};
 use rq_text::command_line;
-use serde::Deserialize as _;
-use serde_json::Value;
 
 use crate::{Check, Cluster, Problem, Severity};
 
@@ -18,18 +16,12 @@ const MOUNTS_FIRST: &str =
 
 /// The applications of the cluster; empty without a leader.
 pub fn list(cluster: &Cluster) -> Vec<ApplicationStatus> {
-    from_leader(cluster, "applications")
-        .and_then(|it| Vec::deserialize(it).ok())
-        .unwrap_or_default()
+    cluster.leader_details().and_then(|details| details.applications.clone()).unwrap_or_default()
 }
 
 /// The subcommand of `rqctl app` that makes a machine like this one a host: `enable` under systemd, and otherwise `run`.
 pub fn host_subcommand() -> &'static str {
     if std::path::Path::new("/run/systemd/system").exists() { "enable" } else { "run" }
-}
-
-fn from_leader<'a>(cluster: &'a Cluster, key: &str) -> Option<&'a Value> {
-    cluster.leader()?.state.as_ref().ok()?.document.get(key)
 }
 
 pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
@@ -41,13 +33,12 @@ pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
         problems.extend(outage(&application));
         problems.extend(risks(&application));
     }
-    problems.extend(from_leader(cluster, "directory_space_warning").and_then(Value::as_str).map(
-        |warning| {
-            let (what, advice) =
-                warning.split_once("; ").unwrap_or((warning, "see rqctl app list"));
-            Problem::new(what, advice).rated(Check::Disk, Severity::Warning)
-        },
-    ));
+    if let Some(warning) =
+        cluster.leader_details().and_then(|it| it.directory_space_warning.as_ref())
+    {
+        let (what, advice) = warning.split_once("; ").unwrap_or((warning, "see rqctl app list"));
+        problems.push(Problem::new(what, advice).rated(Check::Disk, Severity::Warning));
+    }
     problems
 }
 

@@ -2,9 +2,10 @@
 //!
 //! These states are intended, so they are not impairments, and raise no alert.
 
-use serde_json::Value;
-
-use crate::{Cluster, Problem};
+use crate::{
+    Cluster, Problem,
+    details::{Details, ListedTransaction, Transactions, WriteHold},
+};
 
 /// A transaction that has the write lock is reported from this age on, if other writes wait.
 const LONG_TRANSACTION_SECONDS: f64 = 5.0;
@@ -13,26 +14,30 @@ const LONG_TRANSACTION_SECONDS: f64 = 5.0;
 pub(crate) fn problem(cluster: &Cluster) -> Option<Problem> {
     let leader = cluster.leader()?;
     // An impairment that blocks writes is the more precise report.
-    let status =
-        &leader.state.as_ref().ok().filter(|state| state.blocked_reason().is_none())?.document;
-    hold(&status["write_hold"])
-        .or_else(|| automatic_restore(&leader.node.id, status))
-        .or_else(|| write_lock(&status["transactions"]))
+    let details =
+        &leader.state.as_ref().ok().filter(|state| state.blocked_reason().is_none())?.details;
+    details
+        .write_hold
+        .as_ref()
+        .map(hold)
+        .or_else(|| automatic_restore(&leader.node.id, details))
+        .or_else(|| write_lock(details.transactions.as_ref()?))
 }
 
-fn hold(hold: &Value) -> Option<Problem> {
-    let (seconds, owner) = (hold["age"].as_f64()?, hold["owner"].as_str().unwrap_or("a client"));
-    Some(Problem::new(
+fn hold(hold: &WriteHold) -> Problem {
+    let owner = hold.owner.as_deref().unwrap_or("a client");
+    let seconds = hold.age;
+    Problem::new(
         format!(
             "writes wait or fail: {owner} has frozen them for {seconds:.0} s, for a restore or load"
         ),
         "wait for that command, or interrupt it; the write freeze ends within seconds of its client",
-    ))
+    )
 }
 
-fn automatic_restore(leader: &str, status: &Value) -> Option<Problem> {
+fn automatic_restore(leader: &str, details: &Details) -> Option<Problem> {
     // The archive of another cluster is reported with advice of its own.
-    (status["awaits_restore"] == true && !status["archive"]["foreign"].is_object()).then(|| {
+    (details.awaits_restore == Some(true) && details.foreign_archive().is_none()).then(|| {
         Problem::new(
             format!("writes fail until node {leader} has restored the initial database"),
             "wait; the log of that node shows the progress of -auto-restore or -restore-from",
@@ -40,13 +45,12 @@ fn automatic_restore(leader: &str, status: &Value) -> Option<Problem> {
     })
 }
 
-fn write_lock(transactions: &Value) -> Option<Problem> {
-    let holder =
-        transactions["oldest"].as_array()?.iter().find(|open| open["holds_lock"] == true)?;
-    let seconds = holder["age"].as_f64().filter(|age| *age >= LONG_TRANSACTION_SECONDS)?;
-    let (id, node) = (holder["id"].as_str()?, holder["node"].as_str()?);
-    let user = holder["user"].as_str().map(|user| format!(" of user {user:?}")).unwrap_or_default();
-    ["waiting", "waiting_writes"].iter().any(|key| transactions[key].as_u64() > Some(0)).then(|| {
+fn write_lock(transactions: &Transactions) -> Option<Problem> {
+    let holder = transactions.oldest.iter().find(|open| open.holds_lock)?;
+    let ListedTransaction { id, node, age: seconds, .. } = holder;
+    let user = holder.user.as_ref().map(|user| format!(" of user {user:?}")).unwrap_or_default();
+    let is_awaited = transactions.waiting > 0 || transactions.waiting_writes > 0;
+    (is_awaited && *seconds >= LONG_TRANSACTION_SECONDS).then(|| {
         Problem::new(
             format!("writes wait for transaction {id}{user} on node {node}, which has been open for {seconds:.0} s"),
             format!("wait, or roll it back: rqctl transaction abort {id}"),

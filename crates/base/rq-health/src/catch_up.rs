@@ -4,29 +4,28 @@
 use rq_api::status::friendly_bytes;
 
 use crate::{
-    Check, Problem, Severity,
-    cluster::{Cluster, Member, MemberStatus},
+    Check, MemberStatus, Problem, Severity,
+    cluster::{Cluster, Member},
 };
 
 impl MemberStatus {
     /// How far the member is with receiving the database, as the predicate of a sentence; `None` if
     /// it receives nothing. With the `page_size` of that database, the text includes the amount.
     pub fn transfer_progress(&self, page_size: Option<u64>) -> Option<String> {
-        let transfers = self.document["store"]["transfers"].as_array()?;
-        let incoming = transfers.iter().find(|transfer| transfer["to"].is_null())?;
-        let number = |key: &str| incoming[key].as_u64().unwrap_or(0);
-        if incoming["installing"] == true {
+        let transfers = &self.details.store.as_ref()?.transfers;
+        let incoming = transfers.iter().find(|transfer| transfer.to.is_none())?;
+        if incoming.installing {
             return Some("has received the database, and is installing it".to_owned());
         }
         // The counters cover all rounds, so they are a share of the database only in the first.
-        let round = number("round");
+        let round = incoming.round;
         if round > 1 {
             return Some(format!(
                 "has received the database, and is receiving the pages that changed meanwhile (round {round})"
             ));
         }
-        let total = number("page_count").max(1);
-        let done = number("pages_sent").saturating_add(number("pages_compared")).min(total);
+        let total = incoming.page_count.max(1);
+        let done = incoming.pages_sent.saturating_add(incoming.pages_compared).min(total);
         let percent = done.saturating_mul(100) / total;
         let Some(page_size) = page_size else {
             return Some(format!("is receiving the database: {percent} %"));
@@ -45,8 +44,7 @@ pub(crate) fn transfer(cluster: &Cluster, member: &Member) -> Option<Problem> {
     if state.is_operational && !cluster.is_lagging(member) {
         return None;
     }
-    let page_size = leader.document["store"]["sqlite3"]["mem_stats"]["page_size"].as_u64();
-    let progress = state.transfer_progress(page_size.filter(|size| *size > 0))?;
+    let progress = state.transfer_progress(leader.details.pages().map(|pages| pages.page_size))?;
     let advice = "wait: its replication lag grows until the transfer ends. If the transfer is slow, \
                   check -limit-transfer-rate, the node's disk, and its network link to the leader";
     Some(Problem::new(format!("node {} {progress}", member.node.id), advice))
@@ -54,7 +52,7 @@ pub(crate) fn transfer(cluster: &Cluster, member: &Member) -> Option<Problem> {
 
 pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let (id, state) = (&member.node.id, member.state.as_ref().ok()?);
-    let has_snapshot_error = state.document["catch_up"]["snapshot_error"].is_string();
+    let has_snapshot_error = state.details.snapshot_error().is_some();
     let is_stuck = has_snapshot_error && state.disk.apply.obstacle().is_some();
     if !is_stuck && (!member.node.is_voter || cluster.votes(None).voters == 1) {
         return None;
@@ -79,7 +77,7 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
         return Some(Problem::new(format!("node {id} cannot catch up: {reason}"), advice));
     }
     let lag = cluster.lag(member).filter(|_| is_lagging)?;
-    let advice = match state.document["catch_up"]["snapshot_error"].as_str() {
+    let advice = match state.details.snapshot_error() {
         Some(error) => format!("repair its data directory, where a snapshot cannot be stored: {error}"),
         None if transfer(cluster, member).is_some() || cluster.is_cut_off(member) => return None,
         None if !state.impairments.is_empty() => "correct the problem that the node reports".to_owned(),
@@ -94,7 +92,7 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
 fn snapshot_shortage(cluster: &Cluster, state: &MemberStatus) -> Option<(u64, u64)> {
     let states = cluster.members.iter().flat_map(|member| &member.state);
     let newest = states.max_by_key(|state| state.applied_index)?;
-    let temporary = state.document["catch_up"]["temporary_bytes"].as_u64().unwrap_or(0);
+    let temporary = state.details.catch_up.as_ref().map_or(0, |it| it.temporary_bytes);
     let free = state.free_bytes?.saturating_add(temporary);
     (free < newest.database_bytes).then_some((free, newest.database_bytes))
 }
@@ -131,8 +129,7 @@ mod tests {
                 applied_index: if id == 3 { 9 } else { 10 },
                 database_bytes: 500_000_000,
                 free_bytes: (id == 3).then_some(free * 1_000_000),
-                document: json!({ "catch_up": report }),
-                ..MemberStatus::default()
+                ..MemberStatus::read(&json!({ "catch_up": report }))
             };
             Member { node, error_codes: None, state: Ok(state) }
         };
@@ -150,7 +147,7 @@ mod tests {
                 "page_count": 10_000, "pages_sent": 2000, "pages_compared": 500,
             });
             let document = json!({ "store": { "transfers": [transfer] } });
-            MemberStatus { document, ..MemberStatus::default() }.transfer_progress(page_size)
+            MemberStatus::read(&document).transfer_progress(page_size)
         };
         for (text, expected) in [
             (progress(None, 1, false, Some(4096)), "the database: 10 MB of 41 MB (25 %)"),

@@ -37,10 +37,8 @@ pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
     let states =
         cluster.members.iter().filter_map(|it| Some((&it.node.id, it.state.as_ref().ok()?)));
     let https = states.clone().filter_map(|(id, state)| {
-        let chain = state.document["http"]["tls"]["chain"].as_array()?.iter();
-        let ends = chain.filter_map(|it| {
-            Some((it["expires"].as_str()?.parse().ok()?, it["subject"].as_str()?))
-        });
+        let chain = state.details.https_chain()?.iter();
+        let ends = chain.filter_map(|it| Some((it.expires?, it.subject.as_str())));
         let (expires, subject) = ends.min()?;
         https_expiry(id, subject, expires)
     });

@@ -1,15 +1,14 @@
 //! The drains that a cluster remembers, and their effect on the quorum.
 
 use jiff::Timestamp;
-use rq_api::membership::{MembershipStatus, STATUS_KEY};
-use serde::Deserialize as _;
+use rq_api::membership::MembershipStatus;
 
 use crate::{Cluster, Member, Problem, Votes, links::Links};
 
 impl Member {
     /// The membership that this member reports; `None` for rqlite.
-    pub fn membership(&self) -> Option<MembershipStatus> {
-        MembershipStatus::deserialize(self.state.as_ref().ok()?.document.get(STATUS_KEY)?).ok()
+    pub fn membership(&self) -> Option<&MembershipStatus> {
+        self.details()?.membership.as_ref()
     }
 }
 

@@ -71,7 +71,7 @@ mod tests {
         Member {
             node: Node { id, address, is_voter: true, contact, warning },
             error_codes: None,
-            state: Ok(MemberStatus::read(rq_api::status::read(status))),
+            state: Ok(MemberStatus::read(&status)),
         }
     }
 

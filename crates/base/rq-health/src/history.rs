@@ -61,20 +61,19 @@ impl History {
     /// The history of the leader's database, if the leader has reported its cluster ID.
     pub fn of(cluster: &Cluster) -> Option<Self> {
         let leader = cluster.leader()?.state.as_ref().ok()?;
-        let store = &leader.document["store"];
+
         let own = LogPosition {
-            cluster: store["cluster_id"].as_str()?.to_owned(),
+            cluster: leader.cluster_id()?.to_owned(),
             index: leader.applied_index,
             term: leader.term,
         };
         // Only the members that took part in a recovery know of it.
-        let recoveries = |state: &MemberStatus| {
-            rq_api::status::read::<Vec<LogPosition>>(state.document["recovered_from"].clone())
-        };
+        let recoveries =
+            |state: &MemberStatus| state.details.recovered_from.clone().unwrap_or_default();
         let states = cluster.members.iter().flat_map(|member| &member.state);
         Some(Self {
             logs: [own].into_iter().chain(states.flat_map(recoveries)).collect(),
-            last_change: store["last_change_index"].as_u64().unwrap_or(leader.applied_index),
+            last_change: leader.details.last_change_index().unwrap_or(leader.applied_index),
             is_empty: leader.database_bytes <= EMPTY_DATABASE_BYTES,
         })
     }

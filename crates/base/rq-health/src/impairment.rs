@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use rq_api::status::Store;
 use serde::{Deserialize, Serialize};
 
 /// One problem of a member.
@@ -71,9 +70,6 @@ pub enum ImpairmentKind {
 }
 
 impl Impairment {
-    /// The key of the list in the `store` of `/status`.
-    pub const STATUS_KEY: &str = "impairment_details";
-
     /// The remedy for a damaged database.
     pub const DAMAGE_REMEDY: &str = "Check the node's disk, and follow: rqctl runbook damaged-file";
 
@@ -81,13 +77,14 @@ impl Impairment {
     pub const HUNG_LOG_REMEDY: &str = "check the node's disk and the kernel's log (dmesg). The node \
         continues when the disk responds; otherwise follow: rqctl runbook lost-node";
 
-    /// Reads a node's impairments from its status.
-    pub fn list(store: &Store) -> Vec<Self> {
-        let details =
-            store.other.get(Self::STATUS_KEY).and_then(|list| Vec::deserialize(list).ok());
-        // `status` must not call a node healthy because it cannot read the details.
-        let without_kind = |message: &String| Self { message: message.clone(), ..Self::default() };
-        details.unwrap_or_else(|| store.impairments.iter().map(without_kind).collect())
+    /// Reports a part of a node's status that cannot be decoded, and so may hide a problem.
+    pub(crate) fn unreadable_status(part: &str) -> Self {
+        let remedy = "if the nodes and rqctl are of different releases, complete the upgrade; otherwise report a bug, with that node's /status";
+        Self {
+            message: format!("a part of its status cannot be read: {part}"),
+            remedy: Some(remedy.to_owned()),
+            ..Self::default()
+        }
     }
 
     /// The remedy for a transaction that keeps other writes waiting.

@@ -2,9 +2,9 @@
 //!
 //! The node decides whether a job is stalled, by the rule of `rq_blob::JobProgress`.
 
-use serde_json::Value;
+use rq_api::status::Status;
 
-use crate::{Check, Impairment, ImpairmentKind, Problem, Severity};
+use crate::{Check, Impairment, ImpairmentKind, Problem, Severity, details::Details};
 
 /// For how many minutes a gap in the delivered changes is reported.
 const GAP_WARNING_MINUTES: u64 = 10;
@@ -18,10 +18,17 @@ pub struct Job {
     pub subject: &'static str,
     /// What to do if the job is stalled.
     pub advice: &'static str,
-    /// The part of `/status` that exists if the job is configured.
-    section: &'static str,
-    /// The key in that part that exists while the job is stalled.
-    key: &'static str,
+    /// The section of `/status` that describes the job.
+    section: Section,
+    /// For how many seconds the job has not advanced, if it is stalled.
+    stalled_seconds: fn(&Details) -> Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Section {
+    Archive,
+    Backups,
+    Changes,
 }
 
 const STORE_ADVICE: &str = "check that the store responds on that node's machine: rqctl store check \
@@ -33,57 +40,70 @@ pub const JOBS: &[Job] = &[
         name: "archive",
         subject: "archiving",
         advice: STORE_ADVICE,
-        section: "archive",
-        key: "stalled_seconds",
+        section: Section::Archive,
+        stalled_seconds: |details| details.archive.as_ref()?.stalled_seconds,
     },
     Job {
         name: "restore_test",
         subject: "the restore test of the archive",
         advice: STORE_ADVICE,
-        section: "archive",
-        key: "restore_test_stalled_seconds",
+        section: Section::Archive,
+        stalled_seconds: |details| details.archive.as_ref()?.restore_test_stalled_seconds,
     },
     Job {
         name: "auto_backup",
         subject: "the automatic backup",
         advice: STORE_ADVICE,
-        section: "auto_backups",
-        key: "stalled_seconds",
+        section: Section::Backups,
+        stalled_seconds: |details| details.auto_backups.as_ref()?.stalled_seconds,
     },
     Job {
         name: "cdc",
         subject: "the delivery of changes",
         advice: "check the destination of -cdc-config, and the node's log. The node continues automatically",
-        section: "cdc",
-        key: "stalled_seconds",
+        section: Section::Changes,
+        stalled_seconds: |details| details.cdc.as_ref()?.stalled_seconds,
     },
 ];
 
 impl Job {
     /// Whether the node with this `/status` runs the job.
-    pub fn is_configured(&self, status: &Value) -> bool {
-        status[self.section].is_object()
+    pub fn is_configured(&self, details: &Details) -> bool {
+        match self.section {
+            Section::Archive => details.archive.is_some(),
+            Section::Backups => details.auto_backups.is_some(),
+            Section::Changes => details.cdc.is_some(),
+        }
     }
 
     /// Describes the stall, if this `/status` reports one.
-    pub fn stall(&self, status: &Value) -> Option<String> {
-        let seconds = status[self.section][self.key].as_u64()?;
+    pub fn stall(&self, details: &Details) -> Option<String> {
+        let seconds = (self.stalled_seconds)(details)?;
         Some(format!("{} is stalled: no progress for {seconds} s", self.subject))
     }
 
     /// Whether an error of the job's store is reported, which says more than a stall.
-    fn has_error(&self, status: &Value) -> bool {
-        let section = &status[self.section];
-        ["error", "last_error", "access_error"].iter().any(|key| section[key].is_string())
+    fn has_error(&self, status: &Status, details: &Details) -> bool {
+        match self.section {
+            Section::Archive => {
+                status.archive.as_ref().is_some_and(|it| it.error.is_some())
+                    || details.archive.as_ref().is_some_and(|it| it.access_error.is_some())
+            }
+            Section::Backups => {
+                status.auto_backups.as_ref().is_some_and(|it| it.last_error.is_some())
+                    || details.auto_backups.as_ref().is_some_and(|it| it.access_error.is_some())
+            }
+            Section::Changes => false,
+        }
     }
 }
 
 /// The stalled jobs of the node with this `/status`.
-pub(crate) fn stalls(status: &Value) -> impl Iterator<Item = Impairment> {
-    JOBS.iter().filter(|job| !job.has_error(status)).filter_map(|job| {
+pub(crate) fn stalls(status: &Status, details: &Details) -> impl Iterator<Item = Impairment> {
+    JOBS.iter().filter(|job| !job.has_error(status, details)).filter_map(|job| {
         Some(Impairment {
             kind: ImpairmentKind::StoreFailing,
-            message: job.stall(status)?,
+            message: job.stall(details)?,
             blocks_writes: false,
             remedy: Some(job.advice.to_owned()),
         })
@@ -91,8 +111,8 @@ pub(crate) fn stalls(status: &Value) -> impl Iterator<Item = Impairment> {
 }
 
 /// Reports that node `id`, which has this `/status`, has recently skipped changes.
-pub(crate) fn recent_gap(id: &str, status: &Value) -> Option<Problem> {
-    let seconds = status["cdc"]["seconds_since_gap"].as_u64()?;
+pub(crate) fn recent_gap(id: &str, details: &Details) -> Option<Problem> {
+    let seconds = details.cdc.as_ref()?.seconds_since_gap?;
     if seconds >= GAP_WARNING_MINUTES * 60 {
         return None;
     }
@@ -114,7 +134,8 @@ mod tests {
     fn a_gap_is_reported_for_ten_minutes() {
         for (seconds, is_reported) in [(None, false), (Some(599), true), (Some(600), false)] {
             let status = json!({ "cdc": { "seconds_since_gap": seconds } });
-            assert_eq!(recent_gap("1", &status).is_some(), is_reported, "{seconds:?}");
+            let (details, _) = Details::read(&status);
+            assert_eq!(recent_gap("1", &details).is_some(), is_reported, "{seconds:?}");
         }
     }
 
@@ -125,7 +146,10 @@ mod tests {
             "auto_backups": { "last_error": "denied", "stalled_seconds": 62 },
             "cdc": { "stalled_seconds": 63 },
         });
-        let messages: Vec<_> = stalls(&status).map(|impairment| impairment.message).collect();
+        let (details, _) = Details::read(&status);
+        let status = rq_api::status::read(status);
+        let messages: Vec<_> =
+            stalls(&status, &details).map(|impairment| impairment.message).collect();
         let expected = [
             "the restore test of the archive is stalled: no progress for 61 s",
             "the delivery of changes is stalled: no progress for 63 s",

@@ -10,10 +10,7 @@ use rq_api::duration::GoDuration;
 use rq_text::peer::{PeerErrorKind, PeerFailure};
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, Cluster, Member, Problem, Severity};
-
-/// The key of [`Links`] in the `mux` of `/status`.
-pub const STATUS_KEY: &str = "broken_links";
+use crate::{Check, Cluster, Member, Problem, Severity, details::Details};
 
 /// How long the other members may take to connect to a member that has started.
 const RECONNECT_TIME: Duration = Duration::from_secs(3);
@@ -156,13 +153,10 @@ impl Links {
     pub fn of(cluster: &Cluster) -> Self {
         let mut merged = BTreeMap::<String, Vec<BrokenLink>>::new();
         for member in &cluster.members {
-            let Ok(state) = &member.state else { continue };
-            let Ok(report) = Self::deserialize(&state.document["mux"][STATUS_KEY]) else {
-                continue;
-            };
-            for (from, links) in report.0 {
-                if from == member.node.id || !merged.contains_key(&from) {
-                    merged.insert(from, links);
+            let Some(report) = member.details().and_then(Details::broken_links) else { continue };
+            for (from, links) in &report.0 {
+                if *from == member.node.id || !merged.contains_key(from) {
+                    merged.insert(from.clone(), links.clone());
                 }
             }
         }
@@ -265,8 +259,8 @@ impl Cluster {
             return None;
         }
         self.members.iter().find(|other| {
-            let state = other.state.as_ref();
-            state.is_ok_and(|state| state.document["mux"][STATUS_KEY][&member.node.id].is_array())
+            let report = other.details().and_then(Details::broken_links);
+            report.is_some_and(|report| report.0.contains_key(&member.node.id))
         })
     }
 

@@ -1,6 +1,6 @@
 //! Reports SQL that uses local time while the cluster's time zone is not that of its voters.
 
-use crate::{Check, Cluster, Member, Problem, Severity};
+use crate::{Check, Cluster, Member, Problem, Severity, details::LocalTime};
 
 /// The text of the problem, before the list of voters.
 pub const SUBJECT: &str =
@@ -8,15 +8,13 @@ pub const SUBJECT: &str =
 
 /// The problem, if any member uses the zone and any voter has another. `rqctl status` then fails.
 pub fn problem(cluster: &Cluster) -> Option<Problem> {
-    let flag = |member: &Member, name: &str| {
-        member.state.as_ref().ok()?.document["local_time"][name].as_bool()
-    };
-    if !cluster.members.iter().any(|member| flag(member, "is_used") == Some(true)) {
+    if !cluster.members.iter().filter_map(local_time).any(|it| it.is_used) {
         return None;
     }
 
     let voters = cluster.members.iter().filter(|member| member.node.is_voter);
-    let differing = voters.filter(|member| flag(member, "matches_machine") == Some(false));
+    let differing =
+        voters.filter(|member| local_time(member).is_some_and(|it| !it.matches_machine));
     let ids: Vec<_> = differing.map(|member| member.node.id.as_str()).collect();
     if ids.is_empty() {
         return None;
@@ -26,4 +24,8 @@ pub fn problem(cluster: &Cluster) -> Option<Problem> {
     let advice = "start all voters with the same TZ, as with rqctl node roll --accept settings. The cluster \
                   adopts that zone once they are all reachable: rqctl manual sql";
     Some(Problem::new(what, advice).rated(Check::Settings, Severity::Warning))
+}
+
+fn local_time(member: &Member) -> Option<&LocalTime> {
+    member.details()?.local_time.as_ref()
 }

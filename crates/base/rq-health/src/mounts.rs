@@ -8,6 +8,8 @@ use crate::{Check, Cluster, Problem, Severity};
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub struct Mount {
+    /// Its random ID, in hexadecimal.
+    pub id: String,
     /// The name of its host.
     pub host: String,
     /// The path of the database on that host.
@@ -23,6 +25,7 @@ pub struct Mount {
     /// Whether it has been catching up for a long time.
     pub is_behind: bool,
     /// A problem that it reports.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
     /// Its release, if the nodes do not support that. It could not start again.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -31,8 +34,7 @@ pub struct Mount {
 
 /// The mounts of the cluster; empty without a leader.
 pub fn list(cluster: &Cluster) -> Vec<Mount> {
-    let leader = cluster.leader().and_then(|leader| leader.state.as_ref().ok());
-    leader.and_then(|state| Vec::deserialize(&state.document["mounts"]).ok()).unwrap_or_default()
+    cluster.leader_details().and_then(|details| details.mounts.clone()).unwrap_or_default()
 }
 
 pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {

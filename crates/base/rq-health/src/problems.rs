@@ -96,13 +96,10 @@ fn unready_voter(cluster: &Cluster, member: &Member) -> Option<Problem> {
 /// Reports a schema that calls functions of extensions which may give each node another result.
 fn unlisted_functions(cluster: &Cluster) -> Option<Problem> {
     let states = cluster.members.iter().flat_map(|member| &member.state);
-    let calls =
-        states.filter_map(|state| state.document["extensions"]["unlisted_calls"].as_array());
-    let calls: BTreeSet<_> = calls
-        .flatten()
-        .filter_map(|call| {
-            Some(format!("{}() in {}", call["function"].as_str()?, call["object"].as_str()?))
-        })
+    let extensions = states.filter_map(|state| state.details.extensions.as_ref());
+    let calls: BTreeSet<_> = extensions
+        .flat_map(|extensions| &extensions.unlisted_calls)
+        .map(|call| format!("{}() in {}", call.function, call.object))
         .collect();
     if calls.is_empty() {
         return None;
@@ -119,12 +116,11 @@ fn unlisted_functions(cluster: &Cluster) -> Option<Problem> {
 
 /// Reports the settings of a member that remove nothing, because their retention is ambiguous.
 fn ambiguous_retention(member: &Member) -> impl Iterator<Item = Problem> {
-    let state = member.state.as_ref().ok();
-    let messages = state.and_then(|state| state.document["setup"]["retention-problems"].as_array());
-    messages.into_iter().flatten().filter_map(|message| {
-        let what = format!("node {}: {}", member.node.id, message.as_str()?);
-        let problem = Problem::new(what, "correct the value, and restart the node");
-        Some(problem.rated(Check::Backups, Severity::Warning))
+    let setup = member.details().and_then(|details| details.setup.as_ref());
+    setup.into_iter().flat_map(|setup| &setup.retention_problems).map(|message| {
+        let what = format!("node {}: {message}", member.node.id);
+        Problem::new(what, "correct the value, and restart the node")
+            .rated(Check::Backups, Severity::Warning)
     })
 }
 
@@ -248,7 +244,7 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
         .filter(|report| !is_reported_elsewhere(report))
         .map(describe)
         .collect();
-    problems.extend(jobs::recent_gap(id, &state.document));
+    problems.extend(jobs::recent_gap(id, &state.details));
     for DiskUser { name, bytes, remedy, .. } in &state.disk.users {
         let what = format!("node {id} uses {} of its disk for {name}", friendly_bytes(*bytes));
         problems.push(Problem::new(what, remedy).rated(Check::Disk, Severity::Warning));
@@ -283,12 +279,10 @@ fn archive_owner(impairment: &Impairment) -> Option<&str> {
 /// Reports that the leader's archive belongs to another cluster, and how the two compare.
 fn foreign_archive(cluster: &Cluster) -> Option<Problem> {
     let leader = cluster.leader()?.state.as_ref().ok()?;
-    let stored = serde_json::from_value(leader.document["archive"]["foreign"].clone())
-        .ok()
-        .or_else(|| {
-            let cluster = leader.impairments.iter().find_map(archive_owner)?.to_owned();
-            Some(LogPosition { cluster, index: u64::MAX, term: 0 })
-        })?;
+    let stored = leader.details.foreign_archive().cloned().or_else(|| {
+        let cluster = leader.impairments.iter().find_map(archive_owner)?.to_owned();
+        Some(LogPosition { cluster, index: u64::MAX, term: 0 })
+    })?;
     let comparison = History::of(cluster)?.compare(&stored, "this cluster", "the archive");
     let what = format!(
         "archiving is failing: it is the archive of cluster {}; {}",
@@ -306,14 +300,10 @@ fn foreign_archive(cluster: &Cluster) -> Option<Problem> {
 
 /// Reports that the last automatic backup of another cluster has writes that this cluster lacks.
 fn foreign_backup(cluster: &Cluster) -> Option<Problem> {
-    let backup = &cluster.leader()?.state.as_ref().ok()?.document["auto_backups"]["foreign"];
-    let stored = LogPosition {
-        cluster: backup["cluster"].as_str()?.to_owned(),
-        index: backup["index"].as_u64()?,
-        term: 0,
-    };
+    let backup = cluster.leader_details()?.auto_backups.as_ref()?.foreign.as_ref()?;
+    let stored = LogPosition { cluster: backup.cluster.clone(), index: backup.index, term: 0 };
     let comparison = History::of(cluster)?.compare(&stored, "this cluster", "the backup");
-    let advice = comparison.relation.backup_advice(backup["url"].as_str()?)?;
+    let advice = comparison.relation.backup_advice(&backup.url)?;
     let what = format!(
         "another cluster left an automatic backup: {}. If that cluster still runs, give each cluster \
          its own -auto-backup path. Move that backup away once the data is complete",
@@ -347,7 +337,7 @@ mod tests {
     use rq_api::nodes::{Contact, Node};
 
     use super::*;
-    use crate::cluster::MemberStatus;
+    use crate::MemberStatus;
 
     /// The code that a node sends with each part of an error.
     const CODES: [(&str, &str); 10] = [
@@ -457,8 +447,10 @@ mod tests {
         let transfer = serde_json::json!({ "round": 1, "page_count": 4, "pages_sent": 1 });
         joining.members[0].state.as_mut().unwrap().applied_index = 5000;
         joining.members[1].state.as_mut().unwrap().applied_index = 5000;
-        joining.members[2].state.as_mut().unwrap().document =
-            serde_json::json!({ "store": { "transfers": [transfer] } });
+        joining.members[2].state.as_mut().unwrap().details = crate::details::Details::read(
+            &serde_json::json!({ "store": { "transfers": [transfer] } }),
+        )
+        .0;
         let reported: Vec<_> = problems(&joining).into_iter().map(|problem| problem.what).collect();
         assert_eq!(reported, ["node 3 is receiving the database: 25 %"]);
         whole.members[1].state = Err("no response within 3 s".to_owned());

@@ -10,9 +10,9 @@ pub(crate) fn differences(cluster: &Cluster) -> Vec<Problem> {
     let mut flags = BTreeMap::<&str, BTreeMap<&str, Vec<&str>>>::new();
     for member in cluster.members.iter().filter(|member| member.node.is_voter) {
         for (flag, value) in
-            member.state.iter().filter_map(|it| it.document["settings"].as_object()).flatten()
+            member.state.iter().filter_map(|it| it.details.settings.as_ref()).flatten()
         {
-            let value = value.as_str().filter(|it| !it.is_empty()).unwrap_or("unset");
+            let value = value.as_deref().filter(|it| !it.is_empty()).unwrap_or("unset");
             flags.entry(flag).or_default().entry(value).or_default().push(&member.node.id);
         }
     }

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-
-use crate::{Check, Cluster, Problem, Severity};
+use crate::{Check, Cluster, Problem, Severity, details::UsersStatus};
 
 pub(crate) fn problems(cluster: &Cluster) -> impl Iterator<Item = Problem> {
     let problems = rejections(cluster).chain(differences(cluster));
@@ -14,7 +12,7 @@ pub(crate) fn problems(cluster: &Cluster) -> impl Iterator<Item = Problem> {
 /// The nodes that have rejected their users file, which therefore has no effect.
 pub fn rejections(cluster: &Cluster) -> impl Iterator<Item = Problem> {
     reports(cluster).filter_map(|(id, users)| {
-        let reason = users["rejected"].as_str()?;
+        let reason = users.rejected.as_ref()?;
         Some(Problem::new(
             format!(
                 "node {id} has rejected its users file, and keeps its previous users: {reason}"
@@ -25,19 +23,18 @@ pub fn rejections(cluster: &Cluster) -> impl Iterator<Item = Problem> {
 }
 
 /// The node ID of each member, and what it reports about its users.
-fn reports(cluster: &Cluster) -> impl Iterator<Item = (&str, &Value)> {
-    cluster.members.iter().filter_map(|member| {
-        Some((member.node.id.as_str(), &member.state.as_ref().ok()?.document["http"]["users"]))
-    })
+fn reports(cluster: &Cluster) -> impl Iterator<Item = (&str, &UsersStatus)> {
+    cluster
+        .members
+        .iter()
+        .filter_map(|member| Some((member.node.id.as_str(), member.details()?.users()?)))
 }
 
-/// Nodes without `-auth` report no digest.
+/// Nodes without `-auth` are not compared.
 fn differences(cluster: &Cluster) -> Option<Problem> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for (id, users) in reports(cluster) {
-        if let Some(digest) = users["digest"].as_str() {
-            groups.entry(digest).or_default().push(id);
-        }
+        groups.entry(&users.digest).or_default().push(id);
     }
 
     let mut groups: Vec<_> = groups.values().map(|nodes| nodes.join(", ")).collect();

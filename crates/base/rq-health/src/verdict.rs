@@ -3,7 +3,7 @@
 use rq_text::counted;
 use serde::{Deserialize, Serialize};
 
-use crate::{Cluster, Impairment, ImpairmentKind, Problem, blockers, problems};
+use crate::{Cluster, Impairment, ImpairmentKind, Problem, blockers, details::Claim, problems};
 
 /// The health of a cluster: `verdict` in `/status?members`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,8 +49,9 @@ impl Verdict {
         };
         let status = leader.state.as_ref().ok();
         let awaits_archive = status.is_some_and(|it| {
-            let archive = &it.document["archive"];
-            (!it.is_operational && archive["foreign"].is_object()) || archive["claim"] == "refused"
+            let claim = it.details.archive.as_ref().and_then(|archive| archive.claim);
+            (!it.is_operational && it.details.foreign_archive().is_some())
+                || claim == Some(Claim::Refused)
         });
         let (state, tone) = match votes.spare() {
             None => ("Writes are blocked", Tone::Bad),
@@ -112,7 +113,7 @@ mod tests {
     use jiff::{SignedDuration, Timestamp};
     use rq_api::{
         nodes::{Contact, Node},
-        status::{NOT_APPLIED, Release, read},
+        status::{NOT_APPLIED, Release},
     };
     use serde_json::{Value, json};
 
@@ -143,7 +144,7 @@ mod tests {
                 contact,
                 warning: String::new(),
             };
-            Member { node, error_codes: None, state: Ok(MemberStatus::read(read(status))) }
+            Member { node, error_codes: None, state: Ok(MemberStatus::read(&status)) }
         });
         let Verdict { state, detail, problems, .. } =
             Verdict::of(&Cluster { members: members.into() }, Vec::new());
@@ -177,6 +178,37 @@ mod tests {
         let details = json!([{ "kind": "apply_stalled", "message": message, "remedy": remedy }]);
         let typed = verdict("3", "store.impairment_details", &details);
         assert!(typed.ends_with("cause: to skip it: rqctl recover skip 7"), "{typed}");
+    }
+
+    #[test]
+    fn a_section_that_cannot_be_decoded_is_a_problem() {
+        for path in [
+            "mounts",
+            "applications",
+            "write_hold",
+            "transactions.oldest",
+            "catch_up",
+            "mux",
+            "mux.broken_links",
+            "mux.tls.expires",
+            "http.warnings",
+            "store.impairments",
+            "store.disk",
+            "store.operational",
+            "archive",
+            "archive.error",
+            "auto_backups.last_error",
+            "followed_archive.error",
+        ] {
+            let verdict = verdict("1", path, &json!(-1));
+            assert!(verdict.starts_with("Available, with problems"), "{path}: {verdict}");
+            let section = path.split('.').next().unwrap();
+            assert!(
+                verdict
+                    .contains(&format!("node 1: a part of its status cannot be read: {section}")),
+                "{verdict}"
+            );
+        }
     }
 
     #[test]

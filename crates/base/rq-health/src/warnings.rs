@@ -3,12 +3,9 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 
 use crate::Check;
 
-/// The key in `/status` beside a list of warnings, under which their kinds are listed.
-const KINDS_KEY: &str = "warning_kinds";
 const OPEN_ADDRESS: &str = "anybody who can reach this address";
 
 /// A setting that an operator may have overlooked.
@@ -99,21 +96,19 @@ pub struct ReportedWarning {
 }
 
 impl ReportedWarning {
-    /// Returns the texts for a part of `/status`, and adds the kinds to that part's `other` keys.
-    pub fn write_all(warnings: Vec<Self>, other: &mut Map<String, Value>) -> Vec<String> {
-        if !warnings.is_empty() {
-            let kinds = warnings.iter().map(|warning| serde_json::json!(warning.kind));
-            other.insert(KINDS_KEY.to_owned(), kinds.collect());
-        }
-        warnings.into_iter().map(|warning| warning.text).collect()
+    /// Separates the texts from the kinds, which `/status` lists side by side.
+    pub fn split(warnings: Vec<Self>) -> (Vec<String>, Vec<WarningKind>) {
+        warnings.into_iter().map(|warning| (warning.text, warning.kind)).unzip()
     }
 
-    /// The inverse of [`Self::write_all`].
-    pub(crate) fn read_all(texts: Vec<String>, other: &Map<String, Value>) -> Vec<Self> {
-        let kinds = other.get(KINDS_KEY).and_then(|kinds| Vec::deserialize(kinds).ok());
-        let mut kinds = kinds.unwrap_or_default().into_iter();
-        let read = |text: String| Self { kind: kinds.next().unwrap_or(WarningKind::Other), text };
-        texts.into_iter().map(read).collect()
+    /// The inverse of [`Self::split`].
+    pub(crate) fn join(texts: &[String], kinds: &[WarningKind]) -> Vec<Self> {
+        let mut kinds = kinds.iter().copied();
+        let read = |text: &String| Self {
+            kind: kinds.next().unwrap_or(WarningKind::Other),
+            text: text.clone(),
+        };
+        texts.iter().map(read).collect()
     }
 
     /// The check that reports the warning.
@@ -142,13 +137,9 @@ mod tests {
         ] {
             let reported = vec![warning.report()];
             assert_eq!(reported[0].kind, kind);
-            let mut other = Map::new();
-            let texts = ReportedWarning::write_all(reported.clone(), &mut other);
-            assert_eq!(ReportedWarning::read_all(texts, &other), reported);
-            assert_eq!(
-                ReportedWarning::read_all(vec!["reworded".to_owned()], &other)[0].kind,
-                kind
-            );
+            let (texts, kinds) = ReportedWarning::split(reported.clone());
+            assert_eq!(ReportedWarning::join(&texts, &kinds), reported);
+            assert_eq!(ReportedWarning::join(&["reworded".to_owned()], &kinds)[0].kind, kind);
         }
     }
 }

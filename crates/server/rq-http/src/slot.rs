@@ -6,7 +6,10 @@
 use std::sync::{Arc, OnceLock};
 
 use rq_api::status::{self, Archive, FollowedArchive};
-use rq_health::jobs::{JOBS, Job};
+use rq_health::{
+    details::Details,
+    jobs::{JOBS, Job},
+};
 use rq_node::Node;
 use serde_json::Value;
 use tokio::sync::SetOnce;
@@ -22,7 +25,7 @@ pub struct NodeSlot {
     followed_archive: Arc<OnceLock<StatusFn<FollowedArchive>>>,
     downloads: Arc<OnceLock<Value>>,
     collector: Arc<OnceLock<Value>>,
-    setup: Arc<OnceLock<Value>>,
+    setup: Arc<OnceLock<Details>>,
 }
 
 /// Returns a part of `/status`.
@@ -86,13 +89,13 @@ impl NodeSlot {
         self.collector.get_or_init(|| status);
     }
 
-    /// Adds the keys of an object to `/status`: facts about the node's configuration and origin that never change.
-    pub fn show_setup(&self, keys: Value) {
-        self.setup.get_or_init(|| keys);
+    /// Sets the sections of `/status` that never change: the node's configuration and origin.
+    pub fn show_setup(&self, sections: Details) {
+        self.setup.get_or_init(|| sections);
     }
 
-    /// The object of [`Self::show_setup`], or null.
-    pub(crate) fn setup(&self) -> Value {
+    /// The sections of [`Self::show_setup`].
+    pub(crate) fn setup(&self) -> Details {
         self.setup.get().cloned().unwrap_or_default()
     }
 
@@ -113,8 +116,9 @@ impl NodeSlot {
             "auto_backups": self.backups().map(|backups| backups.status),
             "cdc": self.changes().map(|changes| changes.status),
         });
-        let configured = JOBS.iter().filter(|job| job.is_configured(&status));
-        configured.map(|job| (job, job.stall(&status))).collect()
+        let (details, _) = Details::read(&status);
+        let configured = JOBS.iter().filter(|job| job.is_configured(&details));
+        configured.map(|job| (job, job.stall(&details))).collect()
     }
 
     /// The node, once it is open.

@@ -52,6 +52,15 @@ pub async fn list_members(client: &Client) -> Result<Cluster, Failure> {
     Ok(Cluster { members: members.collect() })
 }
 
+/// Requests the status of the host that `client` reaches.
+///
+/// # Errors
+/// No host responds, or the response is an error.
+#[crate::boxed(?Send)]
+pub async fn member_status(client: &Client) -> Result<MemberStatus, rq_client::Error> {
+    Ok(MemberStatus::read(&client.status_json().await?))
+}
+
 /// Lists the members. If the host was removed from the cluster, the client turns to the members
 /// that the host still knows.
 ///
@@ -107,9 +116,11 @@ pub async fn wait_for_long_write(
 }
 
 async fn is_host_removed(client: &Client) -> bool {
-    let Ok(Ok(status)) = timeout(MEMBER_TIMEOUT, client.status()).await else { return false };
-    let impairments = MemberStatus::read(status).impairments;
-    impairments.iter().any(|impairment| impairment.kind == rq_health::ImpairmentKind::Removed)
+    let Ok(Ok(status)) = timeout(MEMBER_TIMEOUT, member_status(client)).await else { return false };
+    status
+        .impairments
+        .iter()
+        .any(|impairment| impairment.kind == rq_health::ImpairmentKind::Removed)
 }
 
 /// Like [`list_current`], with the status of each member.
@@ -162,7 +173,7 @@ async fn with_states(mut cluster: Cluster, client: &Client) -> Cluster {
             if let Ok(state) = &member.state
                 && let Contact::Reached { is_leader, .. } = &mut member.node.contact
             {
-                *is_leader = state.document["store"]["raft"]["state"] == "Leader";
+                *is_leader = state.is_leader();
             }
         }
     }
@@ -266,8 +277,8 @@ impl MemberRequests for Member {
     fn ask<'a>(&'a self, client: &'a Client) -> LocalBoxFuture<'a, Result<MemberStatus, String>> {
         Box::pin(async move {
             let client = self.client(client).map_err(|failure| failure.message)?;
-            match timeout(MEMBER_TIMEOUT, client.status()).await {
-                Ok(Ok(status)) => Ok(MemberStatus::read(status)),
+            match timeout(MEMBER_TIMEOUT, member_status(&client)).await {
+                Ok(Ok(status)) => Ok(status),
                 Ok(Err(error)) => Err(error.to_string()),
                 Err(_) => Err(format!("no response within {} s", MEMBER_TIMEOUT.as_secs())),
             }

@@ -101,3 +101,40 @@ pub struct Restorable {
     /// The later periods whose restore points were never written, or were lost, oldest first.
     pub gaps: Vec<Gap>,
 }
+
+#[cfg(test)]
+mod tests {
+    use rq_health::details::Details;
+    use serde_json::json;
+
+    use super::*;
+    use crate::service::proof::ChecksumTest;
+
+    /// The tools have their own types for this section, in which a renamed key would stay empty.
+    #[test]
+    fn the_tools_find_every_key_that_they_read() {
+        let time = Some(Timestamp::UNIX_EPOCH);
+        let checksums_only =
+            Some(ChecksumTest { txid: 1, time: Timestamp::UNIX_EPOCH, reason: String::new() });
+        let proof = Proof { time, ended: time, checksums_only, ..Proof::default() };
+        let written = json!(Status {
+            access_verified: Some(true),
+            access_error: Some("denied".to_owned()),
+            stalled_seconds: Some(1),
+            restore_test_stalled_seconds: Some(2),
+            foreign: Some(OwnerPosition { cluster: "other".to_owned(), index: 3, term: 4 }),
+            claim: Some(ClaimState::Refused),
+            txid: 5,
+            proof,
+            ..Status::default()
+        });
+
+        // Each type writes all keys that it knows, so merging them changes nothing only if they were all there.
+        let public: rq_api::status::Archive = rq_api::status::read(written.clone());
+        let (details, _) = Details::read(&json!({ "archive": written }));
+        let mut merged = written.clone();
+        rq_health::details::merge(&mut merged, json!(public));
+        rq_health::details::merge(&mut merged, json!(details.archive));
+        assert_eq!(merged, written);
+    }
+}

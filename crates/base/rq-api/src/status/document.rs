@@ -1,7 +1,8 @@
 //! The document of `/status`, for the server that writes it and the tools that read it.
 //!
-//! What programs act on has a field. The many keys that only people read are kept in each part's `other`. Reading never
-//! fails: other releases and rqlite lack keys or give them other types, and such a field has its default.
+//! What a user of the client acts on has a field, and the other keys are kept in each part's `other`. `rq-health` has the
+//! types of those that only rq's own programs read. Reading never fails: other releases and rqlite lack keys or give them
+//! other types, and such a field has its default.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};

@@ -14,7 +14,7 @@ fn cluster(count: u32, broken: &str) -> Cluster {
         let links: Vec<_> = links
             .map(|to| json!({ "to": to, "traffic": "entries", "cause": "no_response" }))
             .collect();
-        let document = json!({ "mux": { STATUS_KEY: { &id: links } } });
+        let document = json!({ "mux": { "broken_links": { &id: links } } });
         let contact = Contact::Reached {
             api_url: String::new(),
             version: String::new(),
@@ -23,10 +23,17 @@ fn cluster(count: u32, broken: &str) -> Cluster {
         };
         let node =
             Node { id, address: String::new(), is_voter: true, contact, warning: String::new() };
-        let state = MemberStatus { is_operational: true, document, ..MemberStatus::default() };
+        let state = MemberStatus { is_operational: true, ..MemberStatus::read(&document) };
         Member { node, error_codes: None, state: Ok(state) }
     };
     Cluster { members: (1..=count).map(member).collect() }
+}
+
+/// Makes `member` report these as the broken links of the node `from`.
+fn report(member: &mut Member, from: &str, links: serde_json::Value) {
+    let mux = member.state.as_mut().unwrap().details.mux.as_mut().unwrap();
+    let known = mux.broken_links.get_or_insert_default();
+    known.0.insert(from.to_owned(), serde_json::from_value(links).unwrap());
 }
 
 #[test]
@@ -61,9 +68,9 @@ fn a_drain_is_advised_if_no_voter_can_forward_requests_to_the_leader() {
     for (cut_off, advises_drain) in [(&[1][..], false), (&[1, 2], true)] {
         let mut cluster = cluster(3, "");
         for &position in cut_off {
-            let Member { node, state, .. } = &mut cluster.members[position];
+            let member = &mut cluster.members[position];
             let links = json!([{ "to": "1", "traffic": "requests", "cause": "no_response" }]);
-            state.as_mut().unwrap().document["mux"][STATUS_KEY][&node.id] = links;
+            report(member, &member.node.id.clone(), links);
         }
         let advice = &crate::problems(&cluster)[0].advice;
         assert_eq!(advice.ends_with("rqctl node drain 1"), advises_drain, "{advice}");
@@ -85,7 +92,7 @@ fn the_links_of_an_unreachable_member_come_from_a_member_that_reaches_it() {
     cluster.members[2].node.contact = Contact::Failed { error: "timed out".to_owned() };
     cluster.members[2].state = Err("timed out".to_owned());
     let relayed = json!([{ "to": "1", "traffic": "requests", "cause": "of_a_later_release" }]);
-    cluster.members[1].state.as_mut().unwrap().document["mux"][STATUS_KEY]["3"] = relayed;
+    report(&mut cluster.members[1], "3", relayed);
 
     let lines: Vec<_> = crate::problems(&cluster).into_iter().map(|problem| problem.what).collect();
     let expected = [

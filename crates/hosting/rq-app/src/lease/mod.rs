@@ -9,7 +9,10 @@ use rq_command::{
     Context,
     survey::{require_supported_node, survey},
 };
-use rq_health::applications;
+use rq_health::{
+    MemberStatus, applications,
+    details::{MemberResponse, Survey},
+};
 use rq_mount_protocol::{ApplicationState, ApplicationStatus, Control};
 use rq_supervisor::{ErrorKind, cluster::operations};
 use rq_terminal::{
@@ -34,8 +37,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// What the leader reports of an application.
 struct LeaseView {
     term: u64,
-    /// The `id` and the `host` of the active host; null if there is none.
-    active: Value,
+    /// The host that has the lease.
+    active: Option<ActiveHost>,
     /// The state of the application, if the leader reports one.
     state: Option<ApplicationState>,
     /// Why the application does not work, and why its last run ended.
@@ -45,13 +48,29 @@ struct LeaseView {
     granted_ms: Option<i64>,
 }
 
+/// The holder of a lease.
+struct ActiveHost {
+    id: String,
+    name: Option<String>,
+    /// The holder as the JSON output shows it.
+    json: Value,
+}
+
 impl LeaseView {
     fn host(&self) -> Option<&str> {
-        self.active["host"].as_str()
+        self.active.as_ref()?.name.as_deref()
+    }
+
+    fn host_id(&self) -> Option<&str> {
+        Some(&self.active.as_ref()?.id)
+    }
+
+    fn host_json(&self) -> Value {
+        self.active.as_ref().map_or(Value::Null, |host| host.json.clone())
     }
 
     fn has_other_grant_than(&self, earlier: &Self) -> bool {
-        self.active["id"] != earlier.active["id"]
+        self.host_id() != earlier.host_id()
             || self.granted_ms.zip(earlier.granted_ms).is_some_and(|(new, old)| new != old)
     }
 }
@@ -81,7 +100,7 @@ pub async fn hand_over(
             return Err(Failure::new(Exit::Refused, message));
         }
         let text = format!("{} is already active on {to}", subject(name));
-        return context.done(&text, to, json!({ "active": view.active }));
+        return context.done(&text, to, json!({ "active": view.host_json() }));
     }
     let project = companions::warn_before(&client, name, to).await;
     if let Some(name) = project.filter(|_| context.global.dry_run) {
@@ -101,7 +120,7 @@ pub async fn hand_over(
         companions::print_moves(context, &client, name, run.host()).await;
     }
     await_health(&client, name, &run, deadline).await?;
-    report_handover(context, name, to, run.host().unwrap_or_default(), &run.active)
+    report_handover(context, name, to, run.host().unwrap_or_default(), &run.host_json())
 }
 
 /// Moves an application to any standby, and returns that host's name once the application works there.
@@ -134,7 +153,7 @@ pub(super) async fn restart(context: &Context, name: Option<&str>) -> Result<(),
     context.done(
         &format!("{} was restarted on {host}", subject(name)),
         host,
-        json!({ "active": run.active }),
+        json!({ "active": run.host_json() }),
     )
 }
 
@@ -171,8 +190,8 @@ async fn request_run(
                 return Ok(view);
             }
             (_, Some(former)) if view.has_other_grant_than(former) => {
-                let has_returned = destination != Destination::SameHost
-                    && view.active["id"] == former.active["id"];
+                let has_returned =
+                    destination != Destination::SameHost && view.host_id() == former.host_id();
                 return if has_returned { Err(failed_start(&view)) } else { Ok(view) };
             }
             _ => {}
@@ -356,21 +375,52 @@ async fn observe(client: &Client, name: Option<&str>) -> Result<Option<LeaseView
     let response = client.send(request).await?;
     require_supported_node(&response)?;
     let body = response.accept().await?.bytes().await?;
-    let status: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let members = status["members"].as_object().into_iter().flatten().map(|(_, it)| &it["status"]);
-    let leaders = members.filter(|it| it["store"]["raft"]["state"] == "Leader");
-    let terms = leaders.filter_map(|it| Some((it["store"]["raft"]["term"].as_u64()?, it)));
-    let Some((term, leader)) = terms.max_by_key(|it| it.0) else { return Ok(None) };
-    let find = |list: &str, key: &str, value: &str| {
-        leader[list].as_array().into_iter().flatten().find(|it| it[key] == value).cloned()
-    };
-    let application = find("applications", "name", name.unwrap_or_default())
-        .map(rq_api::status::read::<ApplicationStatus>);
+    let Some(leader) = newest_leader(&body)? else { return Ok(None) };
+
+    let mut applications = leader.details.applications.into_iter().flatten();
+    let application = applications.find(|it| it.name == name.unwrap_or_default());
     let state = application.as_ref().map(|application| application.state);
     let ApplicationStatus { active, active_id, cause, reason, last_takeover_ms, .. } =
         application.unwrap_or_default();
-    let holder = active_id.map(|id| json!({ "id": id, "host": active }));
-    let active =
-        find("mounts", "role", "active").filter(|_| name.is_none()).or(holder).unwrap_or_default();
-    Ok(Some(LeaseView { term, active, state, cause, reason, granted_ms: last_takeover_ms }))
+
+    // The application without a name runs on the active mount.
+    let mut mounts = leader.details.mounts.into_iter().flatten();
+    let active = match mounts.find(|mount| name.is_none() && mount.role == "active") {
+        Some(mount) => {
+            Some(ActiveHost { json: json!(mount), id: mount.id, name: Some(mount.host) })
+        }
+        None => active_id.map(|id| ActiveHost {
+            json: json!({ "id": id, "host": active }),
+            id,
+            name: active,
+        }),
+    };
+    Ok(Some(LeaseView {
+        term: leader.term,
+        active,
+        state,
+        cause,
+        reason,
+        granted_ms: last_takeover_ms,
+    }))
+}
+
+/// Finds the leader of the highest term in the response of `/status?members`.
+fn newest_leader(body: &[u8]) -> Result<Option<MemberStatus>, Failure> {
+    let unreadable = |part: &str| {
+        let message = format!("the status of the cluster cannot be read: {part}; see rqctl status");
+        Failure::new(Exit::Incompatible, message)
+    };
+    let survey: Survey =
+        serde_json::from_slice(body).map_err(|error| unreadable(&error.to_string()))?;
+    let statuses = survey.members.values().filter_map(|response| match response {
+        MemberResponse::Status(status) => Some(MemberStatus::read(status)),
+        MemberResponse::Error(_) => None,
+    });
+
+    let leader = statuses.filter(MemberStatus::is_leader).max_by_key(|status| status.term);
+    match leader.as_ref().and_then(|leader| leader.unreadable.first()) {
+        Some(part) => Err(unreadable(part)),
+        None => Ok(leader),
+    }
 }

@@ -3,6 +3,7 @@
 mod catalog;
 pub(crate) mod collect;
 pub(crate) mod debug;
+mod details;
 mod disk;
 mod impairment;
 pub(crate) mod latency;

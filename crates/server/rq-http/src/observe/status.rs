@@ -14,21 +14,23 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_api::{
-    duration::GoDuration,
     messages::Removal,
     status::{self as shown, VERIFIES_CLIENTS, friendly_bytes as friendly},
 };
 use rq_health::{
-    Tone, Verdict,
+    Tone,
+    details::{MemberResponse, Survey, merge},
     warnings::{ReportedWarning, Warning},
 };
-use rq_node::{Member, Node, Role, Status, TransferStatus};
-use rq_security::{CertificateFacts, ClientCertificates, Credentials, ServerTls};
+use rq_node::{Member, Node, Role, Status};
+use rq_security::{ClientCertificates, Credentials, ServerTls};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    handlers::membership,
-    observe::{impairment, process, transactions},
+    observe::{
+        details::{self, duration, time},
+        impairment, process,
+    },
     options::Cluster,
     server::{
         respond::Reply,
@@ -40,12 +42,10 @@ use crate::{
 pub(crate) async fn status(call: &HttpCall<'_>) -> Reply {
     call.service.metrics.status.increment();
     let params = &call.params;
-    let mut document = json!(full_status(call.service));
+    let mut document = document(call.service);
     if let Some(node) = call.service.slot.get().filter(|_| params.members) {
-        let verdict = survey(node, &mut document, call.credentials(), call.timeout()).await;
-        if let Some(verdict) = verdict {
-            document["verdict"] = json!(verdict);
-        }
+        let survey = survey(node, &document, call.credentials(), call.timeout()).await;
+        merge(&mut document, json!(survey));
     }
     Reply::json(rq_api::status::encode(&document, &params.key, params.pretty))
 }
@@ -57,9 +57,8 @@ pub(crate) async fn check_health(
     timeout: Duration,
 ) -> Result<(), String> {
     let node = service.slot.get().ok_or("the store is not open")?;
-    let mut document = json!(full_status(service));
-    let verdict = survey(node, &mut document, credentials, timeout).await;
-    let verdict = verdict.ok_or("the members cannot be contacted")?;
+    let survey = survey(node, &document(service), credentials, timeout).await;
+    let verdict = survey.verdict.ok_or("the members cannot be contacted")?;
     match verdict.problems.first() {
         _ if verdict.tone == Tone::Good => Ok(()),
         Some(problem) => Err(problem.what.clone()),
@@ -67,19 +66,20 @@ pub(crate) async fn check_health(
     }
 }
 
-/// Adds the status of all members to this node's `document`, and returns the verdict on the cluster.
+/// Requests the status of all members, and judges the cluster. `own` is the status of this node.
 async fn survey(
     node: &Node,
-    document: &mut Value,
+    own: &Value,
     credentials: Option<Credentials>,
     timeout: Duration,
-) -> Option<Verdict> {
-    let (statuses, contacts) = tokio::join!(
-        member_statuses(node, document, credentials.as_ref(), timeout),
+) -> Survey {
+    let (members, contacts) = tokio::join!(
+        member_statuses(node, own, credentials.as_ref(), timeout),
         node.contact_members(timeout, 0)
     );
-    document["members"] = Value::Object(statuses);
-    Some(super::verdict::verdict(node.id(), contacts.ok()?, document))
+    let verdict =
+        contacts.ok().map(|contacts| super::verdict::verdict(node.id(), contacts, own, &members));
+    Survey { members, verdict }
 }
 
 /// Lets the other members request this node's status.
@@ -88,7 +88,7 @@ pub(crate) fn share(service: &Arc<Service>, node: &Node) {
     let service = Arc::downgrade(service);
     node.share_status(move || {
         let service = service.upgrade()?;
-        Some(Bytes::from(json!(full_status(&service)).to_string()))
+        Some(Bytes::from(document(&service).to_string()))
     });
 }
 
@@ -98,94 +98,68 @@ async fn member_statuses(
     own: &Value,
     credentials: Option<&Credentials>,
     timeout: Duration,
-) -> Map<String, Value> {
+) -> BTreeMap<String, MemberResponse> {
     let requests = node.members().into_iter().map(|member| async move {
         if member.id == node.id() {
-            return (member.id, json!({ "status": own }));
+            return (member.id, MemberResponse::Status(own.clone()));
         }
         let response = node.member_status(&member, credentials.cloned(), timeout).await;
         let entry = match response.map(|bytes| serde_json::from_slice::<Value>(&bytes)) {
-            Ok(Ok(status)) => json!({ "status": status }),
-            Ok(Err(error)) => json!({ "error": format!("malformed status: {error}") }),
-            Err(error) => json!({ "error": error.to_string() }),
+            Ok(Ok(status)) => MemberResponse::Status(status),
+            Ok(Err(error)) => MemberResponse::Error(format!("malformed status: {error}")),
+            Err(error) => MemberResponse::Error(error.to_string()),
         };
         (member.id, entry)
     });
     join_all(requests).await.into_iter().collect()
 }
 
-fn full_status(service: &Service) -> shown::Status {
-    let (slot, status) = (&service.slot, service.slot.get().map(Node::status));
+/// The whole document. What programs act on is serialized from the types through which they read it.
+fn document(service: &Service) -> Value {
+    let status = service.slot.get().map(Node::status);
+    let (http_warnings, http_kinds) = ReportedWarning::split(warnings(service));
+    let (mux_warnings, mux_kinds) = ReportedWarning::split(
+        status.as_ref().map(|status| mux_warnings(service, status)).unwrap_or_default(),
+    );
+
+    let mut document = json!(public_status(service, status.as_ref(), http_warnings, mux_warnings));
+    merge(&mut document, json!(details::describe(service, status.as_ref(), http_kinds, mux_kinds)));
+    document
+}
+
+/// The keys of the client's API, and those that only people read.
+fn public_status(
+    service: &Service,
+    status: Option<&Status>,
+    http_warnings: Vec<String>,
+    mux_warnings: Vec<String>,
+) -> shown::Status {
+    let slot = &service.slot;
     let mut other = keys(json!({
         "os": process::os(),
         "runtime": process::runtime(&service.options.build.toolchain),
     }));
-    other.extend(keys(match &status {
+    other.extend(keys(match status {
         None => json!({ "store": { "open": false } }),
         Some(status) => {
             json!({ "cluster": cluster(service, status), "network": process::network() })
         }
     }));
-    if let Some((node, status)) = slot.get().zip(status.as_ref()) {
-        other.insert("transactions".to_owned(), transactions::status(node, &status.node_id));
-        other.insert(rq_api::membership::STATUS_KEY.to_owned(), json!(membership::status(node)));
-        other.insert("history".to_owned(), json!(node.history_status()));
-        other.insert("local_time".to_owned(), json!(node.local_time()));
-        if let Some(hold) = node.write_hold() {
-            let hold = json!({ "owner": hold.owner, "age": hold.age.as_secs_f64() });
-            other.insert("write_hold".to_owned(), hold);
-        }
-        if let Some(founders) = node.awaited_founders() {
-            other.insert("awaits_founders".to_owned(), founders.into());
-        }
-        if node.awaits_initial_database() {
-            other.insert("awaits_restore".to_owned(), true.into());
-        }
-        let mounts = Some(node.mounts()).filter(|mounts| !mounts.is_empty());
-        other.extend(mounts.map(|mounts| ("mounts".to_owned(), json!(mounts))));
-        let applications = Some(node.applications()).filter(|it| !it.is_empty());
-        other.extend(applications.map(|it| ("applications".to_owned(), json!(it))));
-        other.insert(
-            "catch_up".to_owned(),
-            json!({
-                "temporary_bytes": status.temporary_bytes,
-                "lagging_voters": status.lagging_voters,
-                "followers": followers(status),
-                "snapshot_error": status.snapshot_error,
-            }),
-        );
-        let warning = node.directory_space_warning();
-        other.extend(warning.map(|it| ("directory_space_warning".to_owned(), json!(it))));
-    }
-    other.extend(keys(slot.setup()));
+
     other.extend(slot.collector().map(|collector| ("otlp_metrics".to_owned(), collector)));
-    other.extend(slot.discovery().map(|discovery| ("disco".to_owned(), discovery)));
-    match service.last_backup_ms.load(Ordering::Relaxed) {
-        0 => {}
-        at_ms => drop(other.insert("last_backup_time".to_owned(), json!(time(at_ms)))),
-    }
     shown::Status {
         build: build(service),
         node: node(service),
-        http: http(service, status.as_ref()),
-        mux: status.as_ref().map(|status| mux(service, status)),
-        store: status.as_ref().map(|status| store(service, status)),
-        extensions: status.as_ref().map(extensions),
+        http: http(service, status, http_warnings),
+        mux: status.map(|status| mux(service, status, mux_warnings)),
+        store: status.map(|status| store(service, status)),
+        extensions: status.map(extensions),
         auto_backups: slot.backups().map(|backups| shown::read(backups.status)),
         archive: slot.archive(),
         followed_archive: slot.followed_archive(),
         cdc: slot.changes().map(|changes| changes.status),
         other,
     }
-}
-
-/// The leader's last contact with each other member, in seconds, and the end of that member's log.
-fn followers(status: &Status) -> Value {
-    let followers = status.followers.iter().map(|(id, follower)| {
-        let seconds = follower.last_contact.as_secs_f64();
-        (id, json!({ "last_contact": seconds, "matched_index": follower.matched_index }))
-    });
-    followers.collect()
 }
 
 /// The entries of a JSON object, for the `other` field of a status section.
@@ -197,18 +171,7 @@ fn extensions(status: &Status) -> shown::Extensions {
     let names: Vec<_> = rq_node::extensions().iter().map(ToString::to_string).collect();
     let directory = status.database.path.with_file_name("extensions");
     let directory = if names.is_empty() { String::new() } else { directory.display().to_string() };
-    let mut other = keys(json!({ "dir": directory }));
-    if !names.is_empty() {
-        let calls = status.database.unlisted_calls.iter();
-        let calls =
-            calls.map(|(object, function)| json!({ "object": object, "function": function }));
-        other.insert("unlisted_calls".to_owned(), calls.collect());
-        other.insert(
-            "deterministic_functions".to_owned(),
-            json!(rq_node::ExtensionFunctions::get().listed),
-        );
-    }
-    shown::Extensions { names, other }
+    shown::Extensions { names, other: keys(json!({ "dir": directory })) }
 }
 
 fn build(service: &Service) -> shown::Build {
@@ -224,17 +187,15 @@ fn build(service: &Service) -> shown::Build {
 
 fn node(service: &Service) -> shown::Process {
     let other = keys(json!({
-        "start_time": service.started_at.to_string(),
         "current_time": Timestamp::now().to_string(),
     }));
     shown::Process { uptime: duration(service.started.elapsed()), other }
 }
 
-fn http(service: &Service, status: Option<&Status>) -> shown::Http {
+fn http(service: &Service, status: Option<&Status>, warnings: Vec<String>) -> shown::Http {
     let options = &service.options;
     let queue = &options.queue;
     let mut other = keys(json!({
-        "bind_addr": service.local_addr.to_string(),
         "cluster": {
             "local_node_addr": status.map_or("", |status| status.member.raft_addr.as_str()),
             "timeout": duration(options.cluster.connect_timeout),
@@ -256,21 +217,10 @@ fn http(service: &Service, status: Option<&Status>) -> shown::Http {
     if let Some(origin) = &options.allow_origin {
         other.insert("allow_origin".to_owned(), json!(origin));
     }
-    if let Some(digest) = options.users.digest() {
-        let exposed = options.users.exposes_passwords();
-        let mut users = json!({ "digest": digest, "passwords_exposed": exposed });
-        if let Some(reason) = options.users.reload_failure() {
-            users["rejected"] = json!(reason);
-        }
-        if let Some(report) = options.users.grant_report() {
-            users["restrictions"] = json!(report);
-        }
-        other.insert("users".to_owned(), users);
-    }
     shown::Http {
         auth: if options.users.is_restricted() { "enabled" } else { "disabled" }.to_owned(),
         tls: tls(service),
-        warnings: ReportedWarning::write_all(warnings(service), &mut other),
+        warnings,
         other,
     }
 }
@@ -297,21 +247,8 @@ fn tls(service: &Service) -> shown::Tls {
     match &service.options.tls {
         None => shown::Tls { enabled: "false".to_owned(), ..shown::Tls::default() },
         Some(server) => {
-            let describe = |certificate: &CertificateFacts| {
-                let expires = Timestamp::from_second(certificate.valid_until).ok();
-                let expires = expires.map(|at| at.to_string());
-                let valid_from = Timestamp::from_second(certificate.valid_from).ok();
-                json!({
-                    "subject": certificate.subject,
-                    "expires": expires,
-                    "valid_from": valid_from.map(|at| at.to_string()),
-                    "issuer": certificate.issuer,
-                    "names": certificate.names,
-                })
-            };
-            let chain: Vec<Value> = server.certificates().iter().map(describe).collect();
             let mut tls = files(server);
-            tls.other.insert("chain".to_owned(), Value::Array(chain));
+
             tls.other.insert("next_protos".to_owned(), json!(["h2", "http/1.1"]));
             tls
         }
@@ -348,27 +285,22 @@ fn cluster(service: &Service, status: &Status) -> Value {
     })
 }
 
-fn mux(service: &Service, status: &Status) -> shown::Mux {
+fn mux(service: &Service, status: &Status, warnings: Vec<String>) -> shown::Mux {
     let cluster = &service.options.cluster;
     let mut other = keys(json!({
         "addr": status.member.raft_addr,
-        "bind_addr": cluster.network.as_ref().map(|network| network.local_addr().to_string()),
         "timeout": duration(cluster.connect_timeout),
         "handlers": {},
     }));
     if cluster.tls.is_none() {
         other.insert("tls".to_owned(), json!("disabled"));
     }
-    let latency = service.slot.get().map(crate::observe::latency::report);
-    if let Some(latency) = latency.filter(|latency| !latency.members.is_empty()) {
-        other.insert(rq_api::latency::STATUS_KEY.to_owned(), json!(latency));
-    }
-    if status.members.len() > 1
-        && let Some(node) = service.slot.get()
-    {
-        other.insert(rq_health::links::STATUS_KEY.to_owned(), json!(node.broken_links()));
-    }
     let tls = cluster.tls.as_deref().map(files);
+    shown::Mux { tls, secret: cluster.secret, warnings, other }
+}
+
+fn mux_warnings(service: &Service, status: &Status) -> Vec<ReportedWarning> {
+    let cluster = &service.options.cluster;
     let mut warnings = internode_warnings(cluster);
     warnings.extend(cluster.tls.as_deref().and_then(reload_warning));
     let refusal =
@@ -379,8 +311,7 @@ fn mux(service: &Service, status: &Status) -> shown::Mux {
             .filter(|_| status.members.len() > 1)
             .map(|reason| Warning::CertificateRefused(&reason).report()),
     );
-    let warnings = ReportedWarning::write_all(warnings, &mut other);
-    shown::Mux { tls, secret: cluster.secret, warnings, other }
+    warnings
 }
 
 /// Warnings about the internode port that an operator may have overlooked.
@@ -404,16 +335,6 @@ fn store(service: &Service, status: &Status) -> shown::Store {
     if !rq_node::extensions().is_empty() {
         db_conf.other.insert("extensions".to_owned(), json!(rq_node::extensions()));
     }
-    let mut other = keys(store_details(service, status));
-    if status.settings.leader_priority > 0 {
-        other.insert("leader_priority".to_owned(), json!(status.settings.leader_priority));
-    }
-    if let Some(path) = &status.replaced_database {
-        other.insert("replaced_database".to_owned(), json!(path.display().to_string()));
-    }
-    let details: Vec<_> = status.impairments.iter().map(impairment::details).collect();
-    other.insert(rq_health::Impairment::STATUS_KEY.to_owned(), json!(details));
-    other.insert(rq_api::disk::STATUS_KEY.to_owned(), json!(super::disk::status(status)));
     shown::Store {
         open: json!({}),
         node_id: status.node_id.clone(),
@@ -425,17 +346,16 @@ fn store(service: &Service, status: &Status) -> shown::Store {
         raft: raft(status, service.options.cluster.compress),
         sqlite3: sqlite(status),
         db_conf,
-        other,
+        other: keys(informational_store_keys(service, status)),
     }
 }
 
-fn store_details(service: &Service, status: &Status) -> Value {
-    let cluster = &service.options.cluster;
+/// The keys of `store` that only people read.
+fn informational_store_keys(service: &Service, status: &Status) -> Value {
     let (raft, database, settings) = (&status.raft, &status.database, &status.settings);
     let bytes = database.file_bytes + database.wal_bytes + raft.log_bytes;
     let sends_changes = service.slot.changes().is_some();
     json!({
-        "transfers": status.transfers.iter().map(transfer).collect::<Vec<_>>(),
         "addr": status.member.raft_addr,
         "dir": status.directory.display().to_string(),
         "dir_size": bytes,
@@ -448,14 +368,10 @@ fn store_details(service: &Service, status: &Status) -> Value {
         "quorum": quorum(service),
         "fsm_index": raft.applied_index,
         "fsm_term": raft.applied_term,
-        "fsm_update_time": time(raft.applied_at_ms),
         "db_applied_index": raft.applied_index,
-        "last_change_index": service.slot.get().map(Node::last_change),
         "strong_read_term": raft.term,
         "leader_appended_at_time": time(raft.applied_at_ms),
         "apply_timeout": duration(settings.apply_timeout),
-        "heartbeat_timeout": duration(settings.heartbeat_timeout),
-        "election_timeout": duration(settings.election_timeout),
         "commit_timeout": duration(settings.commit_timeout),
         "snapshot_threshold": settings.snapshot_threshold,
         "snapshot_interval": duration(settings.snapshot_interval),
@@ -465,8 +381,6 @@ fn store_details(service: &Service, status: &Status) -> Value {
             "dir_size": database.file_bytes,
             "snapshots": snapshots(status),
         },
-        "reap_timeout": duration(cluster.reap_voters_after),
-        "reap_read_only_timeout": duration(cluster.reap_replicas_after),
         "no_freelist_sync": false,
         "trailing_logs": settings.trailing_logs,
         "request_marshaler": {
@@ -475,9 +389,7 @@ fn store_details(service: &Service, status: &Status) -> Value {
             "force_compression": false,
         },
         "observer": { "observed": 0, "dropped": 0 },
-        "cdc": { "enabled": sends_changes, "registered": sends_changes },
-        "auto_vacuum": auto_vacuum(settings.auto_vacuum_interval),
-        "auto_optimize": auto_vacuum(settings.auto_optimize_interval),
+        "cdc": { "registered": sends_changes },
     })
 }
 
@@ -490,10 +402,6 @@ fn snapshots(status: &Status) -> Vec<String> {
     vec![format!("{}-{}", raft.snapshot_term, raft.snapshot_index)]
 }
 
-fn auto_vacuum(interval: Duration) -> Value {
-    if interval.is_zero() { json!({}) } else { json!({ "interval": duration(interval) }) }
-}
-
 fn server(member: &Member) -> Value {
     json!({
         "id": member.id,
@@ -502,23 +410,9 @@ fn server(member: &Member) -> Value {
     })
 }
 
-/// The status of a snapshot transfer to or from another node.
-fn transfer(transfer: &TransferStatus) -> Value {
-    json!({
-        "to": transfer.to,
-        "index": transfer.index,
-        "round": transfer.round,
-        "page_count": transfer.page_count,
-        "pages_compared": transfer.pages_compared,
-        "pages_sent": transfer.pages_sent,
-        "bytes_sent": transfer.bytes_sent,
-        "installing": transfer.installing,
-    })
-}
-
 /// The warning of a node that was removed from its cluster.
 pub(crate) fn removal_warning(at_ms: i64) -> String {
-    Removal { time: &time(at_ms) }.to_string()
+    Removal { time: &time(at_ms).to_string() }.to_string()
 }
 
 /// The voters, and which of them were reachable at the last probe. Contacts no node while there is a leader.
@@ -615,9 +509,7 @@ fn sqlite(status: &Status) -> shown::Sqlite {
         "extensions": rq_node::extensions(),
         "mem_stats": {
             "page_count": database.page_count,
-            "page_size": database.page_size,
             "max_page_count": database.max_page_count,
-            "freelist_count": database.freelist_count,
             "cache_size": database.cache_pages,
             "hard_heap_limit": 0,
             "soft_heap_limit": 0,
@@ -657,29 +549,6 @@ fn pool(max: u64, open: u64, busy: u64) -> Value {
     })
 }
 
-fn duration(duration: Duration) -> String {
-    GoDuration::from(duration).to_string()
-}
-
 fn nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
-/// A time in milliseconds since 1970, by RFC 3339; Go's zero time for none.
-fn time(milliseconds: i64) -> String {
-    match Timestamp::from_millisecond(milliseconds) {
-        Ok(time) if milliseconds != 0 => time.to_string(),
-        Ok(_) | Err(_) => "0001-01-01T00:00:00Z".to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_before_the_first_entry_are_zero() {
-        assert_eq!(time(0), "0001-01-01T00:00:00Z");
-        assert_eq!(time(1_577_934_245_123), "2020-01-02T03:04:05.123Z");
-    }
 }

@@ -1,8 +1,8 @@
 //! Describes the open interactive transactions, for `/db/transactions`, `/status` and the metrics.
 
 use rq_api::bodies;
+use rq_health::details::{ListedTransaction, Transactions};
 use rq_node::{Node, OpenTransaction, OpenTransactions, TransactionState};
-use serde_json::{Value, json};
 
 /// The maximum number of transactions that `/status` lists.
 const LISTED_MAX: usize = 20;
@@ -40,26 +40,31 @@ pub(crate) fn list(node: &Node) -> bodies::OpenTransactions {
 
 /// The section of `/status`: the holder of the write lock, then the oldest transactions. It has no SQL text, which may
 /// contain data that the `status` permission does not cover.
-pub(super) fn status(node: &Node, node_id: &str) -> Value {
+pub(super) fn status(node: &Node, node_id: &str) -> Transactions {
     let mut listed = node.transactions();
     let summary = Summary::of(&listed, node_id);
     listed.transactions.sort_by_key(|open| !open.holds_lock);
     let without_sql = |open| {
-        let mut shown = json!(describe(open));
-        for key in ["sql", "client"] {
-            shown.as_object_mut().and_then(|fields| fields.shift_remove(key));
-        }
-        shown
+        let bodies::OpenTransaction {
+            id,
+            user,
+            node,
+            state,
+            holds_lock,
+            age,
+            idle,
+            statements,
+            ..
+        } = describe(open);
+        ListedTransaction { id, user, node, state, holds_lock, age, idle, statements }
     };
-    let oldest: Vec<_> =
-        listed.transactions.into_iter().take(LISTED_MAX).map(without_sql).collect();
-    json!({
-        "open": summary.open,
-        "waiting": summary.waiting,
-        "waiting_writes": summary.waiting_writes,
-        "oldest_age": summary.oldest_age,
-        "oldest": oldest,
-    })
+    Transactions {
+        open: summary.open,
+        waiting: summary.waiting,
+        waiting_writes: summary.waiting_writes,
+        oldest_age: summary.oldest_age,
+        oldest: listed.transactions.into_iter().take(LISTED_MAX).map(without_sql).collect(),
+    }
 }
 
 fn describe(open: OpenTransaction) -> bodies::OpenTransaction {

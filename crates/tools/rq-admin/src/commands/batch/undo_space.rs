@@ -2,7 +2,6 @@
 
 use futures_util::future::join_all;
 use rq_api::{results::Cell, status::friendly_bytes};
-use rq_history::status::HistoryStatus;
 use rq_sql::{literal::quote_text, quote_identifier};
 
 use super::{plan::Plan, queries::QUERY_TIMEOUT};
@@ -19,7 +18,7 @@ pub(super) async fn note(connection: &Connection, plan: &Plan) -> Option<String>
     // An undo can use the history of any member.
     let statuses = join_all(connection.member_statuses()).await.into_iter().flatten();
     let histories = statuses.filter_map(|status| {
-        let history: HistoryStatus = rq_api::status::read(status.document.get("history")?.clone());
+        let history = status.details.history?;
         (history.keep_seconds > 0).then_some(history.limit_bytes)
     });
     let space = histories.max()?;

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use rq_api::{
-    params::Params,
-    status::{Status, VERIFIES_CLIENTS},
-};
+use rq_api::{params::Params, status::VERIFIES_CLIENTS};
 use rq_client::Client;
 use rq_command::{
     Context,
-    survey::{ClusterRequests as _, MemberRequests as _, list_current, list_members, survey},
+    survey::{
+        ClusterRequests as _, MemberRequests as _, list_current, list_members, member_status,
+        survey,
+    },
 };
-use rq_health::Cluster;
+use rq_health::{Cluster, MemberStatus};
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::WaitIndicator,
@@ -45,7 +45,7 @@ pub(super) async fn add(
         let text = format!("node {name} is already a member");
         context.done(&text, name, json!({ "node": name, "command": null }))?;
     } else {
-        let command = command(name, replica, &cluster, client.status().await?);
+        let command = command(name, replica, &cluster, member_status(&client).await?);
         context.print(&Report {
             data: json!({ "node": name, "command": command }),
             names: vec![name.to_owned()],
@@ -75,7 +75,9 @@ pub(super) async fn add(
 
 /// Builds the command line for a new node. The flags are inferred from one member's `status`, since nodes are usually
 /// configured alike.
-fn command(name: &str, replica: bool, cluster: &Cluster, status: Status) -> String {
+fn command(name: &str, replica: bool, cluster: &Cluster, state: MemberStatus) -> String {
+    let status = state.document;
+    let setup = state.details.setup.unwrap_or_default();
     let there = cluster.members.iter().filter(|member| member.is_reachable());
     let join: Vec<_> = there.map(|member| member.node.address.as_str()).collect();
     let (store, mux) = (status.store.unwrap_or_default(), status.mux.unwrap_or_default());
@@ -86,7 +88,7 @@ fn command(name: &str, replica: bool, cluster: &Cluster, status: Status) -> Stri
     words.extend(["-http-addr", "HOST:4001", "-raft-addr", "HOST:4002"]);
     let join = join.join(",");
     words.extend(["-join", &join]);
-    let is_set_up = |flag: &str| status.other.get("setup").is_some_and(|setup| setup[flag] == true);
+
     for (is_set, flags) in [
         (replica, &["-raft-non-voter"][..]),
         (status.http.tls.enabled == "true", &["-http-cert", "FILE", "-http-key", "FILE"]),
@@ -101,9 +103,9 @@ fn command(name: &str, replica: bool, cluster: &Cluster, status: Status) -> Stri
         (status.extensions.is_some_and(|it| !it.names.is_empty()), &["-extensions-path", "PATH"]),
         (status.auto_backups.is_some() && !replica, &["-auto-backup", "FILE"]),
         (status.archive.is_some() && !replica, &["-archive", "URL"]),
-        (is_set_up("encrypt-to") && !replica, &["-encrypt-to", "FILE"]),
-        (is_set_up("identity") && !replica, &["-identity", "FILE"]),
-        (is_set_up("restore-from") && !replica, &["-restore-from", "URL"]),
+        (setup.encrypt_to == Some(true) && !replica, &["-encrypt-to", "FILE"]),
+        (setup.identity == Some(true) && !replica, &["-identity", "FILE"]),
+        (setup.restore_from == Some(true) && !replica, &["-restore-from", "URL"]),
         (status.cdc.is_some() && !replica, &["-cdc-config", "URL"]),
     ] {
         if is_set {
@@ -177,10 +179,7 @@ async fn stage(
 
 #[cfg(test)]
 mod tests {
-    use rq_api::{
-        nodes::{Contact, Node},
-        status::read,
-    };
+    use rq_api::nodes::{Contact, Node};
     use rq_health::Member;
 
     use super::*;
@@ -210,20 +209,25 @@ mod tests {
             "rqd -node-id 'n 4' -http-addr HOST:4001 -raft-addr HOST:4002 -join a:4002,c:4002";
         let expected = format!("{plain} DIRECTORY");
         assert_eq!(
-            command("n 4", false, &cluster, read(json!({ "mux": { "tls": "disabled" } }))),
+            command(
+                "n 4",
+                false,
+                &cluster,
+                MemberStatus::read(&json!({ "mux": { "tls": "disabled" } }))
+            ),
             expected
         );
-        let rqlite = read(json!({ "build": { "version": "v10.2.7" } }));
+        let rqlite = MemberStatus::read(&json!({ "build": { "version": "v10.2.7" } }));
         assert!(command("n 4", false, &cluster, rqlite).starts_with("rqlited -node-id"));
         let status = json!({ "http": { "auth": "enabled" }, "mux": { "secret": true } });
         let expected = format!(
             "{plain} -raft-non-voter -cluster-secret-file FILE -auth FILE -join-as USER DIRECTORY"
         );
-        assert_eq!(command("n 4", true, &cluster, read(status)), expected);
+        assert_eq!(command("n 4", true, &cluster, MemberStatus::read(&status)), expected);
         let status = json!({
             "extensions": { "names": ["vec"] }, "archive": {}, "store": { "db_conf": { "fk_constraints": true } },
         });
         let expected = format!("{plain} -fk -extensions-path PATH -archive URL DIRECTORY");
-        assert_eq!(command("n 4", false, &cluster, read(status)), expected);
+        assert_eq!(command("n 4", false, &cluster, MemberStatus::read(&status)), expected);
     }
 }

@@ -7,7 +7,7 @@ use rq_api::membership::{HOLD_MS_MAX, MemberAction};
 use rq_client::Client;
 use rq_command::{
     Context,
-    survey::{ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, survey},
+    survey::{ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, member_status, survey},
 };
 use rq_health::{Cluster, ImpairmentKind, Member};
 use rq_terminal::{
@@ -317,8 +317,7 @@ async fn wait_for_transactions(
     let end = Instant::now() + within.min(TRANSACTIONS_TIMEOUT);
     loop {
         // rqlite reports none, and has none.
-        let status = client
-            .status()
+        let status = member_status(&client)
             .await
             .inspect_err(|error| {
                 terminal::warn(&format!(
@@ -327,8 +326,8 @@ async fn wait_for_transactions(
                 ));
             })
             .ok();
-        let open = status.and_then(|status| status.other.get("transactions")?["open"].as_u64());
-        let open = open.unwrap_or_default();
+        let open =
+            status.and_then(|status| status.details.transactions).map_or(0, |it| it.open as u64);
         if open == 0 || Instant::now() >= end {
             return open;
         }

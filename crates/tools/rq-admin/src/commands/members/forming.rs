@@ -2,7 +2,7 @@
 //!
 //! A running cluster does not use them, so nothing else shows that they are out of date.
 
-use rq_health::{Check, Cluster, Member, Problem, Severity};
+use rq_health::{Check, Cluster, Member, Problem, Severity, details::Forming};
 use serde_json::json;
 
 /// The lines of `rqd.toml` for voters with these Raft addresses.
@@ -60,20 +60,17 @@ pub(in crate::commands) fn review(cluster: &Cluster) -> Option<Problem> {
 
 /// Whether a voter's settings differ from `voters`. rqlite does not report them.
 fn is_outdated(voter: &Member, cluster: &Cluster, voters: &[String]) -> bool {
-    let Ok(state) = &voter.state else { return false };
-    let forming = &state.document["setup"]["forming"];
-    let Some(join) = forming["join"].as_array() else { return false };
+    let forming = voter.details().and_then(|details| details.setup.as_ref()?.forming.as_ref());
+    let Some(Forming { join, bootstrap_expect }) = forming else { return false };
 
     let is_lone_founder = voters.len() == 1 && join.is_empty();
     // A node need not list itself, and may list read replicas.
-    let lacks_voter = voters
-        .iter()
-        .any(|address| *address != voter.node.address && !join.contains(&json!(address)));
+    let lacks_voter =
+        voters.iter().any(|address| *address != voter.node.address && !join.contains(address));
     let lists_stranger = join
         .iter()
         .any(|address| cluster.members.iter().all(|member| *address != member.node.address));
-    !is_lone_founder
-        && (lacks_voter || lists_stranger || forming["bootstrap-expect"] != voters.len())
+    !is_lone_founder && (lacks_voter || lists_stranger || *bootstrap_expect != voters.len())
 }
 
 fn voter_addresses(cluster: &Cluster) -> Vec<String> {
@@ -83,5 +80,5 @@ fn voter_addresses(cluster: &Cluster) -> Vec<String> {
 
 fn uses_discovery(cluster: &Cluster) -> bool {
     let mut states = cluster.members.iter().flat_map(|member| &member.state);
-    states.any(|state| !state.document["disco"].is_null())
+    states.any(|state| state.details.disco.is_some())
 }

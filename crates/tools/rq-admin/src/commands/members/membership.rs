@@ -101,9 +101,7 @@ pub(super) fn reject_address(cluster: &Cluster, name: &str) -> Result<(), Failur
 
 /// Says which part of the history would be lost with a member's disk, if any.
 pub(super) fn last_copy_of_history(cluster: &Cluster, member: &Member) -> Option<String> {
-    let history = |member: &Member| -> Option<HistoryStatus> {
-        Some(rq_api::status::read(member.state.as_ref().ok()?.document.get("history")?.clone()))
-    };
+    let history = |member: &Member| -> Option<HistoryStatus> { member.details()?.history.clone() };
     let name = &member.node.id;
     let others = cluster.members.iter().filter(|other| other.node.id != *name);
     let since =

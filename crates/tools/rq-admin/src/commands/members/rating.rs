@@ -8,15 +8,18 @@ use std::time::Duration;
 
 use rq_api::{
     bodies::MemberId,
-    membership::{ChangeRequest, MemberAction, MembershipStatus, STATUS_KEY},
+    membership::{ChangeRequest, MemberAction, MembershipStatus},
     paths,
 };
 use rq_client::{Client, Error, Request};
 use rq_command::{
     Context,
-    survey::{ClusterRequests as _, MemberRequests as _, survey_current, wait_for_long_write},
+    survey::{
+        ClusterRequests as _, MemberRequests as _, member_status, survey_current,
+        wait_for_long_write,
+    },
 };
-use rq_health::{Cluster, Member};
+use rq_health::{Cluster, Member, MemberStatus};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -72,7 +75,7 @@ impl RatedCluster {
         loop {
             let is_last = Instant::now() >= deadline;
             let cluster = survey_current(client).await?;
-            let membership = cluster.leader().and_then(Member::membership);
+            let membership = cluster.leader().and_then(Member::membership).cloned();
             let is_usable = match &membership {
                 Some(membership) => {
                     agrees(&cluster, membership) && (is_last || is_settled(&cluster))
@@ -209,10 +212,14 @@ fn is_settled(cluster: &Cluster) -> bool {
 /// Whether the cluster supports conditional changes, unlike rqlite, so that a missing version is a failure.
 async fn must_have_version(client: &Client, cluster: &Cluster) -> Result<bool, Failure> {
     if cluster.members.iter().any(|member| member.state.is_ok()) {
-        return Ok(cluster.members.iter().any(|member| member.membership().is_some()));
+        return Ok(cluster.members.iter().flat_map(|member| &member.state).any(has_versions));
     }
-    let status = client.status().await?;
-    Ok(status.other.contains_key(STATUS_KEY))
+    Ok(has_versions(&member_status(client).await?))
+}
+
+/// A section that cannot be decoded may be that of the membership.
+fn has_versions(status: &MemberStatus) -> bool {
+    status.details.membership.is_some() || !status.unreadable.is_empty()
 }
 
 async fn submit_unconditionally(

@@ -207,7 +207,7 @@ fn plan(cluster: &Cluster, args: &Roll) -> Result<Vec<RollStep>, Failure> {
 
 /// When a member's process started, which every release reports.
 fn start_time(member: &Member) -> Option<&str> {
-    member.state.as_ref().ok()?.document["node"]["start_time"].as_str()
+    member.details()?.node.as_ref()?.start_time.as_deref()
 }
 
 /// The failure of a roll whose last restart has made the cluster worse.

@@ -97,10 +97,13 @@ async fn probe(client: &Client, host: Host) -> Result<(), String> {
 pub(super) fn unverified_stores(member: &Member) -> Vec<Finding> {
     let (id, mut findings) = (&member.node.id, Vec::new());
     let Ok(state) = &member.state else { return findings };
-    for (key, flag, cause) in
-        [("archive", "-archive", ARCHIVING_FAILS), ("auto_backups", "-auto-backup", BACKUP_FAILED)]
-    {
-        if state.document[key]["access_verified"] == false {
+    let archive = state.details.archive.as_ref().and_then(|it| it.access_verified);
+    let backups = state.details.auto_backups.as_ref().and_then(|it| it.access_verified);
+    for (is_verified, key, flag, cause) in [
+        (archive, "archive", "-archive", ARCHIVING_FAILS),
+        (backups, "auto_backups", "-auto-backup", BACKUP_FAILED),
+    ] {
+        if is_verified == Some(false) {
             let message = format!("node {id} has not reached the store of {flag}");
             findings.push(Finding::of_node(Roll::STORES, id, key, message).caused_by(Some(cause)));
         }
@@ -172,7 +175,8 @@ fn of_member(member: &Member) -> Vec<Finding> {
             findings.push(Finding::of_node(Check::Backups.name(), id, flag, message));
         }
     }
-    if member.is_leader() && state.document["archive"]["writing"] == false {
+    if member.is_leader() && state.document.archive.as_ref().is_some_and(|archive| !archive.writing)
+    {
         let message = format!("node {id} is the leader, but does not write the archive");
         let finding = Finding::of_cluster(Roll::STORES, "not archiving", message);
         findings.push(finding.caused_by(Some(ARCHIVING_FAILS)));

@@ -7,10 +7,11 @@ use rq_api::status::friendly_bytes;
 use rq_client::{Client, Request};
 use rq_command::{
     Context,
-    survey::{MEMBER_TIMEOUT, survey_any_release},
+    survey::{MEMBER_TIMEOUT, member_status, survey_any_release},
 };
 use rq_health::{
-    ArchiveState, Cluster, FreePages, Impairment, ImpairmentKind, Member, Problem, Verdict,
+    ArchiveState, Cluster, FreePages, Impairment, ImpairmentKind, Member, MemberStatus, Problem,
+    Verdict,
     applications::{self, ApplicationStatus},
     latency,
     mounts::{self, Mount},
@@ -79,9 +80,10 @@ async fn request_verdict(client: &Client, cluster: &Cluster) -> Option<Verdict> 
         return None;
     }
     let mut reachable = cluster.members.iter().filter(|member| member.is_reachable());
-    if !reachable
-        .all(|it| it.state.as_ref().is_ok_and(|state| state.document["settings"].is_object()))
-    {
+    // A node may decode a section that this program cannot, which must then be reported.
+    let is_judged_by_server =
+        |state: &MemberStatus| state.details.settings.is_some() && state.unreadable.is_empty();
+    if !reachable.all(|member| member.state.as_ref().is_ok_and(is_judged_by_server)) {
         return None;
     }
     let request = Request::get(format!("{}?members&key=verdict&timeout=2s", rq_api::paths::STATUS));
@@ -133,7 +135,7 @@ fn require_effective_settings(cluster: &Cluster) -> Result<(), Failure> {
 /// Returns an error if the responding node was removed, has excluded itself or waits for its cluster, since it cannot report
 /// on the others.
 async fn outside_cluster(client: &Client) -> Option<Failure> {
-    let impairments = Impairment::list(&client.status().await.ok()?.store?);
+    let impairments = member_status(client).await.ok()?.impairments;
     let host = client.preferred_host();
     let what = impairments.iter().find_map(|Impairment { kind, message, .. }| match kind {
         ImpairmentKind::Removed => Some(format!("the node at {host} was {message}")),
@@ -200,7 +202,7 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
             "voters_needed": votes.needed(),
             "nodes": members,
             "archive": archive,
-            "mounts": mounts,
+            "mounts": mounts.iter().map(mount_data).collect::<Vec<_>>(),
             "applications": applications,
             "problems": problems.iter().map(problem).collect::<Vec<Value>>(),
         }),
@@ -239,6 +241,13 @@ fn mount_table(mounts: &[Mount]) -> String {
     format!("\n{}", table_without(&[], &["MOUNT", "ROLE", "BEHIND", "WRITE LOCK", "PATH"], rows))
 }
 
+/// A mount as JSON. Unlike in `/status`, it always has the key `warning`.
+fn mount_data(mount: &Mount) -> Value {
+    let mut data = json!(mount);
+    data["warning"] = json!(mount.warning);
+    data
+}
+
 /// A member as JSON, with its round-trip time and clock skew in seconds if they were measured.
 fn member_data(cluster: &Cluster, member: &Member) -> Value {
     let mut data = member.data(cluster);
@@ -260,8 +269,7 @@ fn member_data(cluster: &Cluster, member: &Member) -> Value {
 
 /// What the leader knows about the members that report no status.
 fn last_contact_lines(cluster: &Cluster) -> String {
-    let leader = cluster.leader().and_then(|leader| leader.state.as_ref().ok());
-    if !leader.is_some_and(|leader| leader.document["catch_up"]["followers"].is_object()) {
+    if cluster.leader_details().is_none_or(|details| details.catch_up.is_none()) {
         return String::new();
     }
 
@@ -291,7 +299,7 @@ fn free_pages_line(cluster: &Cluster) -> Option<String> {
 
 /// The value of a member's `-stay-compatible`.
 fn compatible_release(member: &Member) -> Option<&str> {
-    member.state.as_ref().ok()?.document["setup"]["stay-compatible"].as_str()
+    member.details()?.stay_compatible()
 }
 
 fn compatibility_line(cluster: &Cluster) -> Option<String> {
@@ -307,7 +315,7 @@ fn compatibility_line(cluster: &Cluster) -> Option<String> {
 
 /// The path of the database that a member's last repair replaced.
 fn replaced_database(member: &Member) -> Option<&str> {
-    member.state.as_ref().ok()?.document["store"]["replaced_database"].as_str()
+    member.details()?.store.as_ref()?.replaced_database.as_deref()
 }
 
 /// A member's leadership priority, if it has reported its status.
@@ -322,7 +330,10 @@ fn has_priorities(cluster: &Cluster) -> bool {
 
 /// Whether a member has claimed the archive, which takes a response from the store.
 fn writes_archive(member: &Member) -> bool {
-    member.state.as_ref().is_ok_and(|state| state.document["archive"]["writing"] == true)
+    member
+        .state
+        .as_ref()
+        .is_ok_and(|state| state.document.archive.as_ref().is_some_and(|it| it.writing))
 }
 
 fn archive_line(archive: &ArchiveState, has_responded: bool) -> String {

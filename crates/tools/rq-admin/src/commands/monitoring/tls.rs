@@ -12,6 +12,7 @@ use rq_command::{
 use rq_health::{
     Cluster, Member, Problem,
     certificates::{RENEWAL, describe_expiry, https_expiry},
+    details::Certificate,
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -132,18 +133,16 @@ async fn inspect_member(client: &Client, member: &Member) -> HostCertificates {
 
 /// The certificate chain in a member's status.
 fn reported_chain(member: &Member) -> Option<Vec<CertificateFacts>> {
-    let second = |time: &Value| Some(time.as_str()?.parse::<Timestamp>().ok()?.as_second());
-    let read = |certificate: &Value| {
+    let read = |certificate: &Certificate| {
         Some(CertificateFacts {
-            subject: certificate["subject"].as_str()?.to_owned(),
-            issuer: certificate["issuer"].as_str()?.to_owned(),
-            names: serde_json::from_value(certificate["names"].clone()).ok()?,
-            valid_from: second(&certificate["valid_from"])?,
-            valid_until: second(&certificate["expires"])?,
+            subject: certificate.subject.clone(),
+            issuer: certificate.issuer.clone(),
+            names: certificate.names.clone(),
+            valid_from: certificate.valid_from?.as_second(),
+            valid_until: certificate.expires?.as_second(),
         })
     };
-    let chain = member.state.as_ref().ok()?.document["http"]["tls"]["chain"].as_array()?;
-    chain.iter().map(read).collect()
+    member.details()?.https_chain()?.iter().map(read).collect()
 }
 
 async fn inspect(client: &Client, node: String, host: Result<Host, String>) -> HostCertificates {

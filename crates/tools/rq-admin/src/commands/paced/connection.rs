@@ -11,7 +11,7 @@ use rq_api::{
     results::{Cell, Received, StatementResult},
 };
 use rq_client::{Client, Effect, Statement};
-use rq_command::survey::{MEMBER_TIMEOUT, MemberRequests as _, list_members};
+use rq_command::survey::{MEMBER_TIMEOUT, MemberRequests as _, list_members, member_status};
 use rq_health::MemberStatus;
 use rq_history::WriteId;
 use rq_sql::sqlite_messages::is_foreign_key_violation;
@@ -92,8 +92,8 @@ impl Connection {
             }
         }
         if let Some((_, client)) = self.members.first()
-            && let Ok(Ok(status)) = timeout(MEMBER_TIMEOUT, client.status()).await
-            && MemberStatus::read(status).is_operational
+            && let Ok(Ok(status)) = timeout(MEMBER_TIMEOUT, member_status(client)).await
+            && status.is_operational
             && !client.is_relayed().await
         {
             self.client = client.clone();
@@ -133,7 +133,7 @@ impl Connection {
             drop(self.find_members().await);
         }
         let requests =
-            self.members.iter().map(|(_, client)| timeout(MEMBER_TIMEOUT, client.status()));
+            self.members.iter().map(|(_, client)| timeout(MEMBER_TIMEOUT, member_status(client)));
         let responses = join_all(requests).await;
         let mut lagging = None;
         for (member, response) in std::mem::take(&mut self.members).into_iter().zip(responses) {
@@ -143,7 +143,7 @@ impl Connection {
             let lags = |status: MemberStatus| {
                 status.applied_index < index && status.disk.apply.obstacle().is_none()
             };
-            if status.map(MemberStatus::read).is_ok_and(lags) {
+            if status.is_ok_and(lags) {
                 lagging = Some(member.0.clone());
             }
             self.members.push(member);
@@ -156,7 +156,7 @@ impl Connection {
         &self,
     ) -> impl Iterator<Item = impl Future<Output = Option<MemberStatus>>> {
         self.members.iter().map(async |(_, client)| {
-            Some(MemberStatus::read(timeout(MEMBER_TIMEOUT, client.status()).await.ok()?.ok()?))
+            timeout(MEMBER_TIMEOUT, member_status(client)).await.ok()?.ok()
         })
     }
 

@@ -88,7 +88,7 @@ async fn plan_and_run(context: &Context, args: &Shrink) -> Result<JobOutput, Fai
 /// Warns that the steps can fail the transactions of applications on mounts, if there are any.
 async fn warn_about_mounts(connection: &Connection) {
     let statuses = join_all(connection.member_statuses()).await;
-    if statuses.iter().flatten().any(|status| status.document["mounts"].is_array()) {
+    if statuses.iter().flatten().any(|status| status.details.mounts.is_some()) {
         warn(
             "for an application on a mount, each step is a commit of another connection. A \
              transaction that reads before it writes then fails with \"database is locked\"; use \

@@ -56,7 +56,11 @@ pub(super) async fn find(
         if archive.is_none() || Instant::now() >= deadline {
             // An entry that changes no page makes no restore point.
             let is_current = archive.is_some_and(|archive| archive.behind_since.is_none())
-                && leader.document["archive"]["txid"] == point.txid;
+                && leader
+                    .details
+                    .archive
+                    .as_ref()
+                    .is_some_and(|archive| archive.txid == point.txid);
             return Ok((!is_current).then_some(warning));
         }
         sleep(POLL_INTERVAL).await;
@@ -72,9 +76,8 @@ async fn cluster_ahead(context: &Context, catalog: &Catalog) -> Option<Cluster> 
         // Without a leader, any member may have applied later writes.
         let mut states = cluster.members.iter().flat_map(|member| &member.state);
         let is_ahead = states.any(|state| {
-            let store = &state.document["store"];
-            store["cluster_id"] == end.cluster
-                && store["last_change_index"].as_u64() > Some(end.index)
+            state.cluster_id() == Some(&end.cluster)
+                && state.details.last_change_index() > Some(end.index)
         });
         return is_ahead.then_some(cluster);
     };

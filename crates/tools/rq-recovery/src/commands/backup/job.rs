@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use rq_api::status::Store;
 use rq_command::{
     Context, Location,
     cron::{Job, JobOutput},
-    survey::MEMBER_TIMEOUT,
+    survey::{MEMBER_TIMEOUT, member_status},
 };
-use rq_health::{Impairment, ImpairmentKind};
+use rq_health::MemberStatus;
 use rq_terminal::failure::Failure;
 use tokio::time::timeout;
 
@@ -57,17 +56,12 @@ pub(super) async fn find_recent(
         BackupFile::find(path).await.into_iter().collect()
     };
     let of = |copy: &BackupFile| copy.manifest.as_ref().ok()?.cluster.clone();
-    let store = if found.iter().any(|copy| of(copy).is_some()) {
-        store_status(context).await
-    } else {
-        None
-    };
+    let status =
+        if found.iter().any(|copy| of(copy).is_some()) { node_status(context).await } else { None };
     // If the cluster ID is unavailable, assume that any backup is from this cluster.
-    let cluster = store.as_ref().and_then(|store| store.cluster_id.clone());
+    let cluster = status.as_ref().and_then(MemberStatus::cluster_id);
     // Pruning keeps every backup of a damaged database, so they must not be made at every run.
-    let is_damage = |impairment: &Impairment| impairment.kind == ImpairmentKind::Damaged;
-    let is_still_damaged =
-        store.is_some_and(|store| Impairment::list(&store).iter().any(is_damage));
+    let is_still_damaged = status.as_ref().is_some_and(|status| status.damage().is_some());
     let all_are_empty = found.iter().all(|copy| copy.is_empty);
     let is_like = |copy: &BackupFile| {
         // An empty backup must not keep the next run from noticing that the data is missing, or is back.
@@ -78,7 +72,7 @@ pub(super) async fn find_recent(
                     && manifest.excluded == catalog::Exclusions::of(args)
                     && manifest.recipients == args.encrypt_to
             })
-            && of(copy).zip(cluster.as_ref()).is_none_or(|(its, ours)| its == *ours)
+            && of(copy).zip(cluster).is_none_or(|(its, ours)| its == ours)
     };
     let newest = found.into_iter().filter(|copy| !copy.is_in_future()).rfind(is_like);
     let now = catalog::now();
@@ -87,7 +81,7 @@ pub(super) async fn find_recent(
     }))
 }
 
-async fn store_status(context: &Context) -> Option<Store> {
+async fn node_status(context: &Context) -> Option<MemberStatus> {
     let client = context.client().ok()?;
-    timeout(MEMBER_TIMEOUT, client.status()).await.ok()?.ok()?.store
+    timeout(MEMBER_TIMEOUT, member_status(&client)).await.ok()?.ok()
 }

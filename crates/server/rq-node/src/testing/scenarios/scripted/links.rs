@@ -10,7 +10,7 @@ use prost::Message as _;
 use rq_api::nodes::{Contact, Node};
 use rq_health::{
     Cluster, MemberStatus, Tone, Verdict,
-    links::{Cause, STATUS_KEY, Traffic},
+    links::{Cause, Traffic},
 };
 use rq_transport::Lane;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -203,11 +203,11 @@ impl Story {
                     is_leader: node.is_leader(),
                     elapsed: Duration::ZERO,
                 };
-                let document = serde_json::json!({ "mux": { STATUS_KEY: node.broken_links() } });
+                let document =
+                    serde_json::json!({ "mux": { "broken_links": node.broken_links() } });
                 state = Ok(MemberStatus {
                     is_operational: node.is_operational(),
-                    document,
-                    ..MemberStatus::default()
+                    ..MemberStatus::read(&document)
                 });
             }
             let id = node.id().to_owned();

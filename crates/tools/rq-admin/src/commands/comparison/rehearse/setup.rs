@@ -6,14 +6,14 @@ use rq_api::status::Release;
 use rq_client::Client;
 use rq_command::{
     Context,
-    survey::{MemberRequests as _, survey},
+    survey::{MemberRequests as _, member_status, survey},
 };
+use rq_health::details::{Details, Setup};
 use rq_recovery::backup::temporary_node::ClusterConditions;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
 };
-use serde_json::{Value, json};
 
 use super::writes::HistoryMark;
 use crate::cli::Rehearse;
@@ -81,35 +81,40 @@ impl ClusterSetup {
         };
         cluster.members.iter().for_each(|member| setup.add_address(member.api_url()));
         let status = match cluster.leader().and_then(|leader| leader.state.as_ref().ok()) {
-            Some(state) => state.document.clone(),
-            None => json!(client.status().await?),
+            Some(state) => state.clone(),
+            None => member_status(&client).await?,
         };
-        setup
-            .flags
-            .push(foreign_keys_flag(args, status["store"]["db_conf"]["fk_constraints"] == true));
+        let enforces_keys =
+            status.document.store.as_ref().is_some_and(|store| store.db_conf.fk_constraints);
+        setup.flags.push(foreign_keys_flag(args, enforces_keys));
+
         let voters = cluster.members.iter().filter(|member| member.node.is_voter);
         let voter_states = voters.filter_map(|member| member.state.as_ref().ok());
-        let smallest_memory = voter_states.filter_map(|state| memory_of(&state.document)).min();
-        setup.adopt_limits(&status, smallest_memory);
-        let listed =
-            status["extensions"]["deterministic_functions"].as_array().into_iter().flatten();
-        let listed: Vec<_> = listed.filter_map(|name| name.as_str()).collect();
+        let smallest_memory = voter_states.filter_map(|state| memory_of(&state.details)).min();
+        setup.adopt_limits(&status.details, smallest_memory);
+
+        let extensions = status.details.extensions.iter();
+        let listed: Vec<_> =
+            extensions.flat_map(|it| &it.deterministic_functions).map(String::as_str).collect();
         if !listed.is_empty() {
             setup.flags.push(format!("-deterministic-functions={}", listed.join(",")));
         }
-        if args.extensions_path.is_none() && status["extensions"]["names"][0].is_string() {
+        let has_extensions =
+            status.document.extensions.as_ref().is_some_and(|it| !it.names.is_empty());
+        if args.extensions_path.is_none() && has_extensions {
             warn("the cluster has extensions; give them to the copy with --extensions-path");
         }
         let states = cluster.members.iter().filter_map(|member| member.state.as_ref().ok());
         for state in states.clone() {
-            let sections = [&state.document["http"], &state.document["mux"]];
-            let addresses = sections.iter().filter_map(|section| section["bind_addr"].as_str());
-            setup.listening_addresses.extend(addresses.map(str::to_owned));
+            let Details { http, mux, .. } = &state.details;
+            setup.listening_addresses.extend(http.as_ref().and_then(|http| http.bind_addr.clone()));
+            setup.listening_addresses.extend(mux.as_ref().and_then(|mux| mux.bind_addr.clone()));
         }
-        setup.conditions.zone = status["local_time"]["zone"].as_str().map(str::to_owned);
-        setup.cluster_id = status["store"]["cluster_id"].as_str().map(str::to_owned);
+
+        setup.conditions.zone = status.details.local_time.as_ref().map(|it| it.zone.clone());
+        setup.cluster_id = status.cluster_id().map(str::to_owned);
         setup.compatible_release =
-            compatible_release(states.map(|state| (state.release, &state.document)));
+            compatible_release(states.map(|state| (state.release, &state.details)));
         setup.is_rqlite = cluster.runs_rqlite();
         let leader = cluster.leader().and_then(|leader| leader.client(&client).ok());
         let mark = HistoryMark::take(leader.as_ref().unwrap_or(&client)).await;
@@ -119,21 +124,19 @@ impl ClusterSetup {
     }
 
     /// Gives the copy the limits in the leader's status, as the smallest voter lowers them.
-    fn adopt_limits(&mut self, status: &Value, smallest_memory: Option<u64>) {
+    fn adopt_limits(&mut self, status: &Details, smallest_memory: Option<u64>) {
         let leader_memory = memory_of(status);
         self.conditions.memory_bytes = leader_memory.into_iter().chain(smallest_memory).min();
-        let Some(limits) = status["setup"]["limits"].as_object() else {
+        let Some(Setup { limits: Some(limits), adaptive_limits, .. }) = &status.setup else {
             warn(
                 "the cluster's version does not report its limits, so the copy has the default ones",
             );
             return;
         };
-        let adaptive = status["setup"]["adaptive-limits"].as_array();
+
         for (name, value) in limits {
             // Without the flag, the copy derives the limit from the memory, as the leader does.
-            if self.conditions.memory_bytes < leader_memory
-                && adaptive.is_some_and(|names| names.contains(&json!(name)))
-            {
+            if self.conditions.memory_bytes < leader_memory && adaptive_limits.contains(name) {
                 continue;
             }
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -165,17 +168,17 @@ fn foreign_keys_flag(args: &Rehearse, cluster_enforces: bool) -> String {
     format!("-fk={}", choice.unwrap_or(cluster_enforces))
 }
 
-fn memory_of(status: &Value) -> Option<u64> {
-    status["setup"]["memory-bytes"].as_u64()
+fn memory_of(status: &Details) -> Option<u64> {
+    status.setup.as_ref()?.memory_bytes
 }
 
 /// The value of `-stay-compatible` that comes closest to the apply rules of a cluster, which follow
 /// its oldest member. Each member is given by its release and its status.
 fn compatible_release<'a>(
-    members: impl Iterator<Item = (Option<Release>, &'a Value)>,
+    members: impl Iterator<Item = (Option<Release>, &'a Details)>,
 ) -> Option<Release> {
     let releases = members.filter_map(|(release, status)| {
-        status["setup"]["stay-compatible"].as_str().and_then(Release::parse).or(release)
+        status.stay_compatible().and_then(Release::parse).or(release)
     });
     let oldest = releases.min()?;
     if oldest < Release::PREVIOUS {
@@ -188,14 +191,17 @@ fn compatible_release<'a>(
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
     fn the_oldest_member_decides_the_apply_rules() {
         let (current, previous) = (Some(Release::CURRENT), Some(Release::PREVIOUS));
-        let plain = json!({});
-        let held_back =
-            |release: Release| json!({ "setup": { "stay-compatible": release.to_string() } });
+        let plain = Details::default();
+        let held_back = |release: Release| {
+            Details::read(&json!({ "setup": { "stay-compatible": release.to_string() } })).0
+        };
         for (release, status, expected) in [
             (current, &plain, None),
             (previous, &plain, previous),
@@ -204,7 +210,7 @@ mod tests {
             (None, &plain, None),
         ] {
             let members = [(current, &plain), (release, status)];
-            assert_eq!(compatible_release(members.into_iter()), expected, "{release:?} {status}");
+            assert_eq!(compatible_release(members.into_iter()), expected, "{release:?} {status:?}");
         }
     }
 
@@ -219,7 +225,7 @@ mod tests {
             [(1000, "-limit-body-bytes=7 -limit-write-memory=500"), (200, "-limit-body-bytes=7")]
         {
             let mut setup = ClusterSetup::default();
-            setup.adopt_limits(&status, Some(smallest));
+            setup.adopt_limits(&Details::read(&status).0, Some(smallest));
             assert_eq!(
                 (&*setup.flags.join(" "), setup.conditions.memory_bytes),
                 (expected, Some(smallest))

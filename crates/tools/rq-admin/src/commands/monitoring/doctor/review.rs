@@ -7,9 +7,11 @@ use rq_api::{
     duration::GoDuration,
     status::{VERIFIES_CLIENTS, friendly_bytes},
 };
-use rq_health::{Check, Cluster, FreePages, MemberStatus, Problem, Severity, latency};
+use rq_health::{
+    Check, Cluster, FreePages, MemberStatus, Problem, Severity, details::Setup, latency,
+};
 use rq_text::counted;
-use serde_json::Value;
+use serde_json::json;
 
 use crate::commands::{members::forming, monitoring::status::age};
 
@@ -19,18 +21,22 @@ const FREE_BYTES_MIN: u64 = 64 << 20;
 /// The number of days before its expiry from which a certificate gets a note.
 const NOTICE_DAYS: i64 = 30;
 
-/// The flags that should be the same on all nodes, and where `/status` shows their values. The verdict compares those
-/// that must be.
-const SETTINGS: [(&str, &str); 9] = [
-    ("fk", "/store/db_conf/fk_constraints"),
-    ("extensions-path", "/extensions/names"),
-    ("raft-heartbeat-timeout", "/store/heartbeat_timeout"),
-    ("raft-election-timeout", "/store/election_timeout"),
-    ("raft-reap-node-timeout", "/store/reap_timeout"),
-    ("raft-reap-read-only-node-timeout", "/store/reap_read_only_timeout"),
-    ("auto-vacuum-int", "/store/auto_vacuum/interval"),
-    ("auto-optimize-int", "/store/auto_optimize/interval"),
-    ("cdc-config", "/store/cdc/enabled"),
+/// Reads the value of a flag from a node's status.
+type FlagReader = fn(&MemberStatus) -> Option<String>;
+
+/// The flags that should be the same on all nodes. The verdict compares those that must be.
+const SETTINGS: [(&str, FlagReader); 9] = [
+    ("fk", |it| Some(it.document.store.as_ref()?.db_conf.fk_constraints.to_string())),
+    ("extensions-path", |it| Some(json!(it.document.extensions.as_ref()?.names).to_string())),
+    ("raft-heartbeat-timeout", |it| it.details.store.as_ref()?.heartbeat_timeout.clone()),
+    ("raft-election-timeout", |it| it.details.store.as_ref()?.election_timeout.clone()),
+    ("raft-reap-node-timeout", |it| it.details.store.as_ref()?.reap_timeout.clone()),
+    ("raft-reap-read-only-node-timeout", |it| {
+        it.details.store.as_ref()?.reap_read_only_timeout.clone()
+    }),
+    ("auto-vacuum-int", |it| it.details.store.as_ref()?.auto_vacuum.interval.clone()),
+    ("auto-optimize-int", |it| it.details.store.as_ref()?.auto_optimize.interval.clone()),
+    ("cdc-config", |it| Some(it.details.store.as_ref()?.cdc.enabled?.to_string())),
 ];
 
 /// The members that reported their status, by node ID.
@@ -49,9 +55,9 @@ impl Reports<'_> {
         (!nodes.is_empty()).then_some(Problem { what, ..problem })
     }
 
-    /// The latest of the times at a JSON pointer. Nodes report a zero time for "never".
-    fn latest(&self, pointer: &str) -> Option<Timestamp> {
-        let times = self.0.iter().filter_map(|(_, state)| time(state, pointer));
+    /// The latest of the times that `time` reads. Nodes report a zero time for "never".
+    fn latest(&self, time: fn(&MemberStatus) -> Option<Timestamp>) -> Option<Timestamp> {
+        let times = self.0.iter().filter_map(|(_, state)| time(state));
         times.filter(|at| *at > Timestamp::UNIX_EPOCH).max()
     }
 
@@ -114,20 +120,13 @@ fn passed(check: Check, what: impl Into<String>) -> Problem {
     Problem::new(what, "").rated(check, Severity::Ok)
 }
 
-/// The value at a JSON pointer into a node's status; null if there is none.
-fn at<'a>(state: &'a MemberStatus, pointer: &str) -> &'a Value {
-    state.document.pointer(pointer).unwrap_or(&Value::Null)
-}
-
-fn time(state: &MemberStatus, pointer: &str) -> Option<Timestamp> {
-    at(state, pointer).as_str()?.parse().ok()
-}
-
 /// Notes a history that its size limit makes shorter than `-history-keep`.
 fn history(reports: &Reports<'_>) -> Option<Problem> {
-    let is_limited = |state: &MemberStatus| at(state, "/history/limited_by_size") == true;
+    let is_limited =
+        |state: &MemberStatus| state.details.history.as_ref().is_some_and(|it| it.limited_by_size);
     let limited = reports.0.iter().filter(|(_, state)| is_limited(state));
-    let reach = match limited.filter_map(|(_, state)| time(state, "/history/oldest")).min() {
+    let reach = match limited.filter_map(|(_, state)| state.details.history.as_ref()?.oldest).min()
+    {
         Some(oldest) => format!("its oldest write was {}", age(oldest)),
         None => "it is empty".to_owned(),
     };
@@ -172,9 +171,9 @@ fn has_broken_link_between_voters(cluster: &Cluster) -> bool {
     rq_health::links::Links::of(cluster).broken_among(&ids).is_some()
 }
 
-/// Critical if other machines can reach the address at `pointer` on some node, otherwise a warning.
-fn exposure(reports: &Reports<'_>, pointer: &str) -> Severity {
-    let address = |state| at(state, pointer).as_str()?.parse::<std::net::SocketAddr>().ok();
+/// Critical if other machines can reach the address that `bind_address` reads on some node, otherwise a warning.
+fn exposure(reports: &Reports<'_>, bind_address: fn(&MemberStatus) -> Option<&String>) -> Severity {
+    let address = |state| bind_address(state)?.parse::<std::net::SocketAddr>().ok();
     let is_local =
         reports.0.iter().all(|(_, it)| address(it).is_some_and(|it| it.ip().is_loopback()));
     if is_local { Severity::Warning } else { Severity::Critical }
@@ -191,11 +190,14 @@ fn authentication(reports: &Reports<'_>) -> Vec<Problem> {
     );
     let findings = [
         reports.finding(
-            |state| at(state, "/http/auth") != "enabled",
-            open.rated(Check::Auth, exposure(reports, "/http/bind_addr")),
+            |state| state.document.http.auth != "enabled",
+            open.rated(
+                Check::Auth,
+                exposure(reports, |it| it.details.http.as_ref()?.bind_addr.as_ref()),
+            ),
         ),
         reports.finding(
-            |state| at(state, "/http/users/passwords_exposed") == true,
+            |state| state.details.users().is_some_and(|users| users.passwords_exposed),
             exposed.rated(Check::Auth, Severity::Warning),
         ),
         Some(passed(Check::Auth, "every node requires authentication")),
@@ -218,20 +220,25 @@ fn encryption(reports: &Reports<'_>) -> Vec<Problem> {
     );
     let has_peers = reports.0.len() > 1;
     let verifies = |state: &MemberStatus| {
-        at(state, "/mux/tls/client_auth") == VERIFIES_CLIENTS || at(state, "/mux/secret") == true
+        state.document.mux.as_ref().is_some_and(|mux| {
+            mux.secret || mux.tls.as_ref().is_some_and(|tls| tls.client_auth == VERIFIES_CLIENTS)
+        })
     };
     let findings = [
         reports.finding(
-            |state| at(state, "/http/tls/enabled") != "true",
+            |state| state.document.http.tls.enabled != "true",
             plain_http.rated(Check::Tls, Severity::Warning),
         ),
         reports.finding(
-            |state| has_peers && !at(state, "/mux/tls").is_object(),
+            |state| has_peers && state.document.mux.as_ref().is_none_or(|mux| mux.tls.is_none()),
             plain_raft.rated(Check::Tls, Severity::Warning),
         ),
         reports.finding(
             |state| !verifies(state),
-            anonymous.rated(Check::Tls, exposure(reports, "/mux/bind_addr")),
+            anonymous.rated(
+                Check::Tls,
+                exposure(reports, |it| it.details.mux.as_ref()?.bind_addr.as_ref()),
+            ),
         ),
         Some(passed(Check::Tls, "traffic is encrypted, and nodes authenticate each other")),
     ];
@@ -240,9 +247,10 @@ fn encryption(reports: &Reports<'_>) -> Vec<Problem> {
 
 /// `status` reports the certificates that expire within days.
 fn certificates(reports: &Reports<'_>, now: Timestamp) -> Option<Problem> {
-    let ends = reports.0.iter().flat_map(|(_, state)| {
-        ["/http/tls/expires", "/mux/tls/expires"].map(|pointer| time(state, pointer))
-    });
+    let ends = reports
+        .0
+        .iter()
+        .flat_map(|(_, state)| [state.document.http.tls.expires, state.internode_expiry]);
     let days = ends.flatten().min()?.duration_since(now).as_hours() / 24;
     let what = format!("the first certificate expires in {}", counted(days, "day"));
     if (i64::from(rq_health::certificates::EXPIRY_DAYS)..NOTICE_DAYS).contains(&days) {
@@ -266,7 +274,9 @@ impl AgeLimit {
 
     /// The severity of something that has not happened yet: it is overdue only if the nodes have run for long enough.
     fn pending(self, reports: &Reports<'_>) -> Severity {
-        let is_overdue = reports.latest("/node/start_time").is_some_and(|at| self.is_exceeded(at));
+        let is_overdue = reports
+            .latest(|it| it.details.node.as_ref()?.start_time.as_ref()?.parse().ok())
+            .is_some_and(|at| self.is_exceeded(at));
         if is_overdue { Severity::Warning } else { Severity::Note }
     }
 }
@@ -284,7 +294,7 @@ fn backups(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
     if findings.is_empty() {
         let advice =
             "set -archive URL on every node, for point-in-time recovery; or: rqctl manual backups";
-        findings.push(match reports.latest("/last_backup_time") {
+        findings.push(match reports.latest(|it| it.details.last_backup_time) {
             Some(at) if !limit.is_exceeded(at) => {
                 let what = format!("there is no archive; a client took a backup {}", age(at));
                 about_backups(what, advice, Severity::Note)
@@ -310,9 +320,9 @@ fn archive(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
     };
     let url = rq_text::command_line(&[&archive.url]);
     let advice = format!("{remedy}; to test it now: rqctl backup drill {url}");
-    let mut tested = reports.latest("/archive/proof/time");
+    let mut tested = reports.latest(|it| it.archive.as_ref()?.proved);
     if !lacks_space {
-        tested = tested.and(reports.latest("/archive/proof/ended"));
+        tested = tested.and(reports.latest(|it| it.details.archive.as_ref()?.proof.ended));
     }
     let mut findings = vec![match tested {
         None if !lacks_space && limit.pending(reports) == Severity::Note => {
@@ -332,24 +342,25 @@ fn archive(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
             }
         }
     }];
-    for (flag, what, advice) in [
-        ("encrypt-to", "the archive is not encrypted", "see rqctl manual encryption"),
+    let encrypts: fn(&Setup) -> Option<bool> = |setup| setup.encrypt_to;
+    let restores: fn(&Setup) -> Option<bool> = |setup| setup.restore_from;
+    for (is_set, what, advice) in [
+        (encrypts, "the archive is not encrypted", "see rqctl manual encryption"),
         (
-            "restore-from",
+            restores,
             "after losing all disks, the cluster would wait for a manual restore",
             "set -restore-from to the archive's URL on every node",
         ),
     ] {
         let is_unset = |state: &MemberStatus| {
-            state.document["setup"][flag] == false && state.archive.is_some()
+            state.details.setup.as_ref().and_then(is_set) == Some(false) && state.archive.is_some()
         };
         findings.extend(reports.finding(is_unset, about_backups(what, advice, Severity::Note)));
     }
-    let is_only_copy = reports.latest("/last_backup_time").is_none_or(|at| limit.is_exceeded(at))
-        && reports
-            .0
-            .iter()
-            .all(|(_, state)| !state.makes_backups && state.document["setup"].is_object());
+    let is_only_copy = reports
+        .latest(|it| it.details.last_backup_time)
+        .is_none_or(|at| limit.is_exceeded(at))
+        && reports.0.iter().all(|(_, state)| !state.makes_backups && state.details.setup.is_some());
     if is_only_copy && limit.pending(reports) == Severity::Warning {
         findings.push(about_backups(
             "no recent backup exists beside the archive",
@@ -369,7 +380,7 @@ fn archive(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
 
 fn automatic_backups(reports: &Reports<'_>, limit: AgeLimit) -> Problem {
     // An unchanged database is not backed up again.
-    let changed = reports.latest("/store/fsm_update_time");
+    let changed = reports.latest(|it| it.details.store.as_ref()?.fsm_update_time);
     let is_stale = |at| limit.is_exceeded(at) && changed.is_none_or(|changed| changed > at);
     let made = reports.0.iter().filter_map(|(_, state)| state.backup_at).max();
     let verified = reports.0.iter().filter_map(|(_, state)| state.verified_at).max();
@@ -479,12 +490,8 @@ fn uniformity(reports: &Reports<'_>) -> Vec<Problem> {
         .rated(Check::Versions, Severity::Warning),
         None => passed(Check::Versions, format!("all nodes run {}", reports.0[0].1.version)),
     }];
-    for (flag, pointer) in SETTINGS {
-        let value = |state: &MemberStatus| match at(state, pointer) {
-            Value::Null => "unset".to_owned(),
-            Value::String(text) => text.clone(),
-            other => other.to_string(),
-        };
+    for (flag, read) in SETTINGS {
+        let value = |state: &MemberStatus| read(state).unwrap_or_else(|| "unset".to_owned());
         findings.extend(reports.differences(value).map(|values| {
             let advice = format!(
                 "give all nodes the same -{flag}; rqd -print-config shows a node's settings"

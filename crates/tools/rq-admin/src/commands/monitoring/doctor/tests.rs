@@ -43,11 +43,7 @@ fn review(voters: usize, changed: usize, changes: &[(&str, Value)]) -> Vec<Strin
         let (id, address, warning) =
             ((index + 1).to_string(), format!("db{index}:4002"), String::new());
         let node = Node { id, address, is_voter: true, contact, warning };
-        Member {
-            node,
-            error_codes: None,
-            state: Ok(MemberStatus::read(rq_api::status::read(status))),
-        }
+        Member { node, error_codes: None, state: Ok(MemberStatus::read(&status)) }
     };
     let cluster = Cluster { members: (0..voters).map(member).collect() };
     let max_age = Duration::from_secs(26 * 3600);
@@ -79,7 +75,7 @@ fn the_number_of_voters_is_rated() {
 fn only_a_broken_link_between_responding_voters_is_blamed() {
     let blames_link_to = |id: &str| {
         let links = json!({ "1": [{ "to": id, "traffic": "entries", "cause": "refused" }] });
-        let path = format!("mux.{}", rq_health::links::STATUS_KEY);
+        let path = "mux.broken_links".to_owned();
         review(3, 1, &[(&path, links)]).concat().contains("with their broken links")
     };
     assert!(blames_link_to("2"));

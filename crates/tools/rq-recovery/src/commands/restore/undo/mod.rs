@@ -122,7 +122,7 @@ impl UndoPlan {
         let archive = |state: &MemberStatus| {
             let archive = state.archive.as_ref().filter(|archive| !archive.is_failing)?;
             let url = reachable_url(context, &archive.url);
-            let cluster = state.document["store"]["cluster_id"].as_str()?.to_owned();
+            let cluster = state.cluster_id()?.to_owned();
             (!is_missing_directory(&url)).then_some((url, cluster))
         };
         let database_bytes = leader.map_or(0, |state| state.database_bytes);
