@@ -2,10 +2,12 @@
 //!
 //! The parameters of a statement string form one flat list. Each statement of the string takes as many items from the
 //! front as it has slots; named items of the whole list are visible to all. Reads and writes share this code, so that a
-//! statement means the same on both paths. It never looks at values.
+//! statement means the same on both paths. It looks at no value, apart from its length.
+
+use std::{collections::HashMap, ops::Range};
 
 use rq_sql::{
-    ErrorKind, Origin, Parameter, SqlError,
+    ErrorKind, Origin, Parameter, SqlError, Value,
     frozen::unicode::{QuotedName, is_letter},
 };
 
@@ -19,7 +21,30 @@ const PREFIXES: [char; 3] = [':', '@', '$'];
 pub(crate) struct Arguments<'a> {
     parameters: &'a [Parameter],
     consumed: usize,
+    /// The named items by their names, once a statement has left an item to another one.
+    named: Option<HashMap<&'a [u8], NamedItems>>,
     origin: Origin,
+}
+
+/// The items that have one name.
+#[derive(Debug, Default)]
+struct NamedItems {
+    /// Their positions in the list, in ascending order.
+    positions: Vec<usize>,
+    /// The position of the longest value, until a statement has shown that SQLite accepts it.
+    unchecked: Option<usize>,
+}
+
+impl NamedItems {
+    /// The position of the last item outside of `window`.
+    fn last_outside(&self, window: &Range<usize>) -> Option<usize> {
+        let last = *self.positions.last()?;
+        if last >= window.end {
+            return Some(last);
+        }
+        let before = self.positions.partition_point(|position| *position < window.start);
+        self.positions[..before].last().copied()
+    }
 }
 
 impl<'a> Arguments<'a> {
@@ -36,7 +61,7 @@ impl<'a> Arguments<'a> {
                 return Err(SqlError { kind: ErrorKind::Parameters, message, origin });
             }
         }
-        Ok(Self { parameters, consumed: 0, origin })
+        Ok(Self { parameters, consumed: 0, named: None, origin })
     }
 
     /// Binds the next statement of the string. Unfilled slots are NULL.
@@ -66,12 +91,37 @@ impl<'a> Arguments<'a> {
                 Some(name) => self.bind_named(statement, name, parameter)?,
             }
         }
-        for (position, parameter) in self.parameters.iter().enumerate() {
-            if !window.contains(&position)
-                && let Some(name) = name_of(parameter)
-            {
-                self.bind_named(statement, name, parameter)?;
-            }
+        if slots < self.parameters.len() {
+            self.bind_other_items(statement, &window)?;
+        }
+        Ok(())
+    }
+
+    /// Binds the named items outside of the statement's own `window`.
+    ///
+    /// The effect is that of binding them all in their order, which is an apply rule: the last one of each name wins, and
+    /// any of them that is too long fails the statement. The work depends only on the names in the statement.
+    fn bind_other_items(
+        &mut self,
+        statement: &mut PreparedStatement,
+        window: &Range<usize>,
+    ) -> Result<(), SqlError> {
+        let parameters = self.parameters;
+        let named = self.named.get_or_insert_with(|| group_by_name(parameters));
+        if named.is_empty() {
+            return Ok(());
+        }
+
+        let mut bindings = Vec::new();
+        for (name, slot) in statement.named_slots() {
+            let name = PREFIXES.iter().find_map(|prefix| name.strip_prefix(&[*prefix as u8]));
+            let Some(items) = name.and_then(|name| named.get_mut(name)) else { continue };
+            let Some(last) = items.last_outside(window) else { continue };
+            bindings.extend(items.unchecked.take().map(|longest| (slot, longest)));
+            bindings.push((slot, last));
+        }
+        for (slot, position) in bindings {
+            self.bind(statement, slot, &parameters[position])?;
         }
         Ok(())
     }
@@ -96,13 +146,37 @@ impl<'a> Arguments<'a> {
         index: usize,
         parameter: &Parameter,
     ) -> Result<(), SqlError> {
+        #[cfg(test)]
+        tests::count_visit();
         statement
             .bind(index, parameter.value.as_ref())
             .map_err(|error| error.into_sql_error(self.origin))
     }
 }
 
+fn group_by_name(parameters: &[Parameter]) -> HashMap<&[u8], NamedItems> {
+    let length = |position: usize| match &parameters[position].value {
+        Value::Text(bytes) | Value::Blob(bytes) => bytes.len(),
+        Value::Null | Value::Integer(_) | Value::Real(_) => 0,
+    };
+    let mut named = HashMap::<_, NamedItems>::new();
+    for (position, parameter) in parameters.iter().enumerate() {
+        let Some(name) = name_of(parameter) else { continue };
+        let items = named.entry(name.as_bytes()).or_default();
+        items.positions.push(position);
+        if length(position) > items.unchecked.map_or(0, length) {
+            items.unchecked = Some(position);
+        }
+    }
+    named
+}
+
 /// The name an item binds by; an empty one makes it positional.
 fn name_of(parameter: &Parameter) -> Option<&str> {
+    #[cfg(test)]
+    tests::count_visit();
     parameter.name.as_deref().filter(|name| !name.is_empty())
 }
+
+#[cfg(test)]
+mod tests;

@@ -167,10 +167,17 @@ impl PreparedStatement {
 
     /// The slot of the parameter written as `name` (with its prefix character), counted from 1.
     pub(crate) fn parameter_index(&mut self, name: &str) -> Option<usize> {
-        if self.names.is_none() {
-            self.names = Some(self.parameter_names());
-        }
-        self.names.as_ref()?.get(name.as_bytes()).copied()
+        self.names().get(name.as_bytes()).copied()
+    }
+
+    /// The name of each parameter that has one, with its prefix character, and its slot. The order is arbitrary.
+    pub(crate) fn named_slots(&mut self) -> impl Iterator<Item = (&[u8], usize)> {
+        self.names().iter().map(|(name, slot)| (&**name, *slot))
+    }
+
+    fn names(&mut self) -> &HashMap<Box<[u8]>, usize> {
+        let names = self.names.take().unwrap_or_else(|| self.parameter_names());
+        self.names.insert(names)
     }
 
     /// Reads all names at once: SQLite searches through all of them for each single lookup.
