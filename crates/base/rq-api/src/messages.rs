@@ -1,6 +1,8 @@
 //! The text of errors that several parts of a node report.
 
-use std::fmt;
+use std::{borrow::Cow, fmt};
+
+use rq_sql::ErrorKind;
 
 use crate::{error::RELAY_FAILURE, status::REMOVED};
 
@@ -53,6 +55,15 @@ impl fmt::Display for UnknownParameter<'_> {
     }
 }
 
+/// The message of a statement's error as a client gets it. SQLite quotes a token of any length, such as the rest of a
+/// script after an unclosed quote. The message of a constraint stays whole, because a trigger may have composed it.
+pub fn for_client(kind: ErrorKind, message: &str) -> Cow<'_, str> {
+    match kind {
+        ErrorKind::Constraint | ErrorKind::ConstraintKept => Cow::Borrowed(message),
+        _ => rq_text::shortened(message),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde::de::Error as _;
@@ -68,5 +79,20 @@ mod tests {
         ] {
             assert_eq!(UnknownParameter::matches(&message), expected, "{message}");
         }
+    }
+
+    #[test]
+    fn only_the_middle_of_a_long_message_is_left_out() {
+        let long = format!("unrecognized token: \"'{}\"; advice", "é".repeat(100_000));
+        let short = for_client(ErrorKind::Sql, &long);
+        assert!(
+            short.len() < 700
+                && short.starts_with("unrecognized token: \"'é")
+                && short.ends_with("é\"; advice"),
+            "{short}"
+        );
+
+        assert_eq!(for_client(ErrorKind::Constraint, &long), long);
+        assert_eq!(for_client(ErrorKind::Sql, &long[..1000]), &long[..1000]);
     }
 }

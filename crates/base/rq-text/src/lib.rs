@@ -24,7 +24,7 @@ pub use credentials::{
     without_credentials, without_url_path,
 };
 pub use expand::expand;
-pub use words::{command_line, counted, password_flaw};
+pub use words::{command_line, counted, password_flaw, shortened};
 
 /// Why input is not valid UTF-8. The message gives the position and the remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,6 +1,6 @@
 //! Phrases that the messages of all programs share.
 
-use std::fmt::Display;
+use std::{borrow::Cow, fmt::Display};
 
 /// Formats a count with a noun whose plural ends in "s": `1 row`, `2 rows`.
 pub fn counted(count: impl Display, noun: &str) -> String {
@@ -42,4 +42,17 @@ pub fn password_flaw(password: &str) -> Option<&'static str> {
         }
         _ => None,
     }
+}
+
+/// Leaves out the middle of a message that quotes a long piece of the input. The cause and the advice are at its ends.
+pub fn shortened(message: &str) -> Cow<'_, str> {
+    const MESSAGE_BYTES_MAX: usize = 2000;
+    const KEPT_BYTES: usize = 300;
+
+    if message.len() <= MESSAGE_BYTES_MAX {
+        return Cow::Borrowed(message);
+    }
+    let start = message.floor_char_boundary(KEPT_BYTES);
+    let end = message.ceil_char_boundary(message.len() - KEPT_BYTES);
+    Cow::Owned(format!("{}… ({} more bytes) …{}", &message[..start], end - start, &message[end..]))
 }

@@ -1,6 +1,6 @@
 //! Errors of single requests and of whole bodies, and their codes.
 
-use rq_api::error::Code;
+use rq_api::{error::Code, messages::for_client};
 use rq_node::{Error, SessionError, StatementError};
 use rq_sql::ErrorKind;
 use serde::Serialize;
@@ -89,7 +89,7 @@ impl HranaError {
                     Self::new(RESPONSE_TOO_LARGE, message)
                 }
                 StatementError { code, kind, message } => {
-                    Self { kind, ..Self::sqlite(code, message) }
+                    Self { kind, ..Self::sqlite(code, for_client(kind, &message).into_owned()) }
                 }
             },
             SessionError::Node(error) => Self::of_node(&error),
@@ -120,7 +120,7 @@ impl HranaError {
             _ if error.is_retryable() => "UNAVAILABLE",
             _ => "SQLITE_ERROR",
         };
-        Self::new(code, error.message_for_sql())
+        Self::new(code, for_client(ErrorKind::Other, &error.message_for_sql()))
     }
 }
 

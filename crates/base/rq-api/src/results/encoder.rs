@@ -559,7 +559,10 @@ impl Results {
                 b"{\"error\":"
             });
         }
-        json::write_string(&mut self.out, error.message.as_bytes());
+        json::write_string(
+            &mut self.out,
+            crate::messages::for_client(error.kind, &error.message).as_bytes(),
+        );
         let code = Code::from(error.kind);
         if self.options.codes {
             self.out.extend_from_slice(b",\"code\":");

@@ -3,7 +3,12 @@
 //! The script is read in chunks, so it takes only as much memory as its longest statement. Nothing is synced or rolled
 //! back: discard a file on which a script has failed. Removing the file interrupts a running statement.
 
-use std::{io::Read, path::Path, sync::Arc, sync::Mutex};
+use std::{
+    borrow::Cow,
+    io::Read,
+    path::Path,
+    sync::{Arc, Mutex},
+};
 
 use rq_sql::{
     classify::{Kind, NO_SECURE_DELETE, Refusal, kind, pragma_assignment, refusal},
@@ -100,6 +105,10 @@ impl ScriptError {
         line += before.bytes().filter(|byte| *byte == b'\n').count();
         let excerpt = text.chars().take(EXCERPT_CHARACTERS).collect::<String>();
         let excerpt = excerpt.split_whitespace().collect::<Vec<_>>().join(" ");
+        let message = match rq_text::shortened(&message) {
+            Cow::Owned(shorter) => shorter,
+            Cow::Borrowed(_) => message,
+        };
         Self::Statement { line, message, excerpt }
     }
 }

@@ -142,7 +142,11 @@ fn sequence_reply(
         ..Options::default()
     };
     let mut results = Results::new(options, rq_api::results::Limits::default());
-    let first_error = errors.iter().flatten().next().map(|error| error.message.clone());
+    let first_error = errors
+        .iter()
+        .flatten()
+        .next()
+        .map(|error| rq_api::messages::for_client(error.kind, &error.message).into_owned());
     if first_error.is_some() {
         for error in errors {
             let done = End::Done { last_insert_id: None, rows_affected: None };

@@ -515,7 +515,9 @@ impl Worker {
 
     fn count_statement_failures(&self, written: &[TimedOutcome]) {
         let failed = |result: &TimedOutcome| match &result.outcome {
-            Outcome::Error(error) => Some(error.message.clone()),
+            Outcome::Error(error) => {
+                Some(rq_api::messages::for_client(error.kind, &error.message).into_owned())
+            }
             Outcome::Empty | Outcome::Done { .. } | Outcome::Rows(_) => None,
         };
         let mut failures = written.iter().filter_map(failed);

@@ -201,7 +201,7 @@ impl Shapes {
                 code = LoggedError::code(error.kind),
                 statement = abbreviate(&shape.sql),
                 "{}, in: {}",
-                LoggedError(&error.message),
+                LoggedError(&rq_text::shortened(&error.message)),
                 abbreviate(&shape.sql)
             );
         }
