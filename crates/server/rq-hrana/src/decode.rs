@@ -9,6 +9,7 @@ use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
+use rq_api::statement::NESTING_MAX;
 use rq_node::SessionSql;
 use rq_sql::Value;
 use serde::{
@@ -196,12 +197,40 @@ fn decode_exactly(
         let problem: String = problem.chars().take(MESSAGE_CHARACTERS).collect();
         Rejection::new(400, "INVALID_REQUEST", format!("invalid request: {problem}"))
     };
+    if is_nested_too_deeply(body) {
+        return Err(malformed(format!("the body is nested more than {NESTING_MAX} levels deep")));
+    }
     let body: BodyJson<'_> =
         serde_json::from_slice(body).map_err(|error| malformed(error.to_string()))?;
     let work = Decoder { limits, statements: 0, parameters: 0 }.work(form, &body);
     let baton = body.baton.filter(|_| matches!(form, Form::Pipeline | Form::Cursor));
     let work = work.map_err(malformed)?;
     Ok((baton.as_deref().map(Baton::decode).transpose()?, work))
+}
+
+/// Whether a body exceeds [`NESTING_MAX`]. The parser has no limit for the values that it skips or leaves undecoded.
+fn is_nested_too_deeply(body: &[u8]) -> bool {
+    if body.len() <= NESTING_MAX {
+        return false;
+    }
+
+    let mut depth = 0_usize;
+    let mut is_quoted = false;
+    let mut bytes = body.iter();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' if is_quoted => {
+                bytes.next();
+            }
+            b'"' => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            b'[' | b'{' if depth == NESTING_MAX => return true,
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+    }
+    false
 }
 
 /// Decodes a request body, and counts the decoded items.
@@ -467,5 +496,22 @@ where
             self.0(Some(name), member).map_err(de::Error::custom)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_brackets_outside_of_strings_count_as_nesting() {
+        let nested = |depth: usize| {
+            format!(r#"{{"ignored":{}{}}}"#, "[".repeat(depth - 1), "]".repeat(depth - 1))
+        };
+        assert!(!is_nested_too_deeply(nested(NESTING_MAX).as_bytes()));
+        assert!(is_nested_too_deeply(nested(NESTING_MAX + 1).as_bytes()));
+        let quoted = format!(r#"{{"sql":"\"{}"}}"#, "[".repeat(2 * NESTING_MAX));
+        assert!(!is_nested_too_deeply(quoted.as_bytes()));
+        assert!(!is_nested_too_deeply("[]".repeat(2 * NESTING_MAX).as_bytes()));
     }
 }

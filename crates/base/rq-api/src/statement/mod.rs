@@ -9,6 +9,7 @@ mod reader;
 
 pub use decode::{DecodeError, DecodeOptions, decode, decode_text};
 pub use encode::{EncodeError, encode};
+pub use reader::NESTING_MAX;
 
 /// Decodes a string of the form `x'HEX'`, which denotes a BLOB in a parameter. Surrounding white space is ignored.
 fn blob_literal(text: &str) -> Option<Vec<u8>> {

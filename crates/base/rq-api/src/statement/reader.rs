@@ -5,7 +5,7 @@
 use rq_text::TextPosition;
 
 /// The deepest nesting of arrays and objects in one value.
-const NESTING_MAX: usize = 10_000;
+pub const NESTING_MAX: usize = 10_000;
 
 /// The text is not JSON. Displays as what was expected, and where.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
