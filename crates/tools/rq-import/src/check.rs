@@ -1,7 +1,7 @@
 //! Scans a file before sending it: validates all rows, detects the decimal separator, and infers the column types of a
 //! new table.
 
-use std::{collections::BTreeMap, fs::File, ops::RangeInclusive};
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use rq_client::Value;
 use rq_rows::{
@@ -16,6 +16,7 @@ use crate::{
     job::{Job, failure, invalid},
     keys::Keys,
     notes,
+    spool::Input,
     stats::{ColumnStats, Tally, truth},
     table::{Column, Kind, Origin, Table},
     walk::{Record, Walk},
@@ -63,7 +64,7 @@ struct Found {
 /// Validates a file. With `--rejects`, unreadable rows are not an error here: they are rejected while sending.
 pub(crate) fn check(
     job: &Job,
-    file: &File,
+    file: &Input,
     mut table: Table,
     is_wanted: &dyn Fn() -> bool,
 ) -> Result<Checked, Failure> {
@@ -116,7 +117,7 @@ pub(crate) fn check(
 /// Reads all rows, and collects the statistics of each column.
 fn scan(
     job: &Job,
-    file: &File,
+    file: &Input,
     table: Table,
     is_wanted: &dyn Fn() -> bool,
 ) -> Result<(Checked, Found), FileError> {

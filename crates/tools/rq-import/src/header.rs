@@ -1,5 +1,7 @@
 //! Turns the names in a file's header into table columns.
 
+use std::collections::HashSet;
+
 use rq_client::Value;
 use rq_rows::{FileError, number};
 
@@ -18,11 +20,10 @@ pub(crate) fn name(value: &Value) -> String {
 
 /// Makes column names unique by appending the position to empty and duplicate ones.
 pub(crate) fn distinct(names: &[String]) -> Vec<String> {
+    let mut seen = HashSet::new();
     let name = |(at, name): (usize, &String)| match name.as_str() {
         "" => format!("column_{}", at + 1),
-        _ if name != SKIPPED_COLUMN
-            && names[..at].iter().any(|it| it.eq_ignore_ascii_case(name)) =>
-        {
+        _ if name != SKIPPED_COLUMN && !seen.insert(name.to_ascii_lowercase()) => {
             format!("{name}_{}", at + 1)
         }
         _ => name.clone(),
@@ -82,7 +83,14 @@ pub(crate) fn layout(
                 ));
             }
             None if name.is_empty() => return wrong("a column name cannot be empty".to_owned()),
-            None => Some(table.add(name)),
+            None => match table.try_add(name) {
+                Ok(column) => Some(column),
+                Err(reason) => {
+                    return wrong(format!(
+                        "{reason}; check --delimiter, or skip columns with --columns"
+                    ));
+                }
+            },
             Some(column) if layout.contains(&Some(column)) => {
                 return wrong(format!("duplicate column {name:?}"));
             }

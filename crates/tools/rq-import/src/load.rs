@@ -1,10 +1,6 @@
 //! The steps of an import, in their order.
 
-use std::{
-    fs::File,
-    io::{Read as _, Seek as _},
-    pin::pin,
-};
+use std::{io::Read as _, pin::pin};
 
 use rq_api::{params::Params, results::Cell};
 use rq_client::Statement;
@@ -31,7 +27,7 @@ use crate::{
     preview,
     rejects::Rejects,
     send::{self, Sender},
-    spool,
+    spool::Input,
     table::Table,
 };
 
@@ -159,8 +155,8 @@ async fn prepare(
     table: &str,
     rows: &cli::Rows,
     schema: Vec<Vec<Vec<Cell>>>,
-) -> Result<(Job, File, Checked), Failure> {
-    let mut file = spool::open(&context.locate(path), context.progress()).await?;
+) -> Result<(Job, Input, Checked), Failure> {
+    let file = Input::open(&context.locate(path), context.progress()).await?;
     let name = rows.source_name.clone().unwrap_or_else(|| path.input_name());
     let mut schema = schema.into_iter();
     let table = Table::new(table, schema.next().unwrap_or_default());
@@ -168,7 +164,7 @@ async fn prepare(
     let (is_quiet, progress) = (context.global.quiet, context.progress());
     let (path, mut rows, pragmas) = (path.clone(), rows.clone(), context.pragmas.clone());
     let checked = in_thread(move |is_wanted| {
-        let form = form(&path, &mut file, &rows, &table).map_err(|wrong| failure(&name, &wrong))?;
+        let form = form(&path, &file, &rows, &table).map_err(|wrong| failure(&name, &wrong))?;
         if rows.leading_lines.is_some() {
             if form.format == rq_rows::Format::Ndjson {
                 return Err(invalid(
@@ -193,13 +189,13 @@ async fn prepare(
 /// Detects the format, separator and encoding of a file.
 fn form(
     path: &Location,
-    file: &mut File,
+    file: &Input,
     rows: &cli::Rows,
     table: &Table,
 ) -> Result<FileFormat, FileError> {
     let mut head = Vec::new();
-    let read = file.by_ref().take(HEAD_BYTES).read_to_end(&mut head).and_then(|_| file.rewind());
-    let whole = read.and_then(|()| file.try_clone()).map_err(|error| unreadable(&error))?;
+    let read = file.read().and_then(|content| content.take(HEAD_BYTES).read_to_end(&mut head));
+    let whole = read.and_then(|_| file.read()).map_err(|error| unreadable(&error))?;
     let told = FormatOptions {
         format: rows.format.map(Into::into),
         separator: rows.separator,

@@ -1,7 +1,5 @@
 //! Turns a file into statements, which the shell runs in its open transaction.
 
-use std::fs::File;
-
 use rq_client::Statement;
 use rq_rows::FileError;
 use rq_terminal::failure::Failure;
@@ -13,6 +11,7 @@ use crate::{
     inserts::Builder,
     job::{Job, failure, inserted, invalid, omitted},
     preview,
+    spool::Input,
     walk::{Record, Walk},
 };
 
@@ -33,7 +32,7 @@ pub struct Plan {
 
 impl Plan {
     /// Reads the rows of a validated file.
-    pub(crate) fn new(job: &Job, file: &File, checked: &Checked) -> Result<Self, Failure> {
+    pub(crate) fn new(job: &Job, file: &Input, checked: &Checked) -> Result<Self, Failure> {
         let fail = |wrong: FileError| failure(&job.name, &wrong);
         let table = &checked.table;
         let mut statements = Vec::from_iter(table.is_new.then(|| Statement::new(table.creation())));

@@ -3,10 +3,7 @@
 
 use rq_text::counted;
 
-use crate::table::Table;
-
-/// The most values that a row may have. SQLite allows no more columns.
-const VALUES_MAX: usize = 2000;
+use crate::table::{COLUMNS_MAX, Table};
 
 /// The rows of a file that are shorter or longer than its header.
 #[derive(Debug, Default)]
@@ -37,8 +34,8 @@ impl RaggedRows {
             self.short.add(line);
             return Ok(());
         }
-        if length > VALUES_MAX {
-            return Err(format!("a table has at most {VALUES_MAX} columns: check --delimiter"));
+        if length > COLUMNS_MAX {
+            return Err(format!("a table has at most {COLUMNS_MAX} columns: check --delimiter"));
         }
         let mut number = self.extra_columns.len();
         while layout.len() + self.extra_columns.len() < length {

@@ -6,7 +6,6 @@
 mod references;
 
 use std::{
-    fs::File,
     mem,
     pin::{Pin, pin},
     thread,
@@ -37,6 +36,7 @@ use crate::{
     inserts::{Builder, Inserts},
     job::Job,
     rejects::Rejects,
+    spool::Input,
     table::Table,
     walk::{Record, Walk},
 };
@@ -163,7 +163,7 @@ impl<'a> Sender<'a> {
     /// Inserts the rows of a validated file.
     pub(crate) async fn run(
         &mut self,
-        file: File,
+        file: Input,
         checked: Checked,
         mut stop: Stop<'_>,
     ) -> Result<(), Failure> {
@@ -420,7 +420,7 @@ impl<'a> Sender<'a> {
 /// Reads rows and sends them to the channel in batches, with backpressure.
 fn read(
     job: &Job,
-    file: &File,
+    file: &Input,
     checked: &Checked,
     batches: &mpsc::Sender<Result<Batch, FileError>>,
 ) {

@@ -19,6 +19,9 @@ use crate::{
     stats::{postgres_bytes, truth},
 };
 
+/// SQLite's limit on the columns of a table.
+pub(crate) const COLUMNS_MAX: usize = 2000;
+
 /// The column of a rejects file that holds the reason. It is never inserted.
 pub(crate) const REASON: &str = "_rejected";
 
@@ -404,7 +407,7 @@ impl Table {
             let column = match self.alias(key).or_else(|| self.position(key)) {
                 Some(column) => Some(column),
                 None if key == REASON || self.computes(key) => None,
-                None if self.is_new => Some(self.add(key)),
+                None if self.is_new => Some(self.try_add(key)?),
                 None => return Err(self.unknown(key)),
             };
             found.push(column);
@@ -423,6 +426,14 @@ impl Table {
         Ok(found)
     }
 
+    /// Adds a column that the file names, unless SQLite would refuse the table.
+    pub(crate) fn try_add(&mut self, name: &str) -> Result<usize, String> {
+        if self.columns.len() >= COLUMNS_MAX {
+            return Err(format!("a table has at most {COLUMNS_MAX} columns"));
+        }
+        Ok(self.add(name))
+    }
+
     fn alias(&self, key: &str) -> Option<usize> {
         self.aliases.iter().find(|(alias, _)| alias == key).map(|(_, column)| *column)
     }
@@ -439,7 +450,7 @@ impl Table {
             .unwrap_or_default();
         let column = match self.position(&name) {
             Some(column) => column,
-            None if self.is_new => self.add(&name),
+            None if self.is_new => self.try_add(&name)?,
             None => {
                 return Err(format!(
                     "the keys {other:?} and {key:?} name the same column; rename one, or add a column {name} for {key:?}"

@@ -1,10 +1,9 @@
 //! Iterates over the rows of a file, and maps each value to a table column.
 
-use std::{fs::File, io::Seek as _, sync::Arc};
+use std::sync::Arc;
 
 use rq_client::Value;
 use rq_rows::{FileError, Format, Reader, Row, exact};
-use rq_terminal::progress::{Progress, WithProgress};
 use rq_text::counted;
 
 use crate::{
@@ -12,6 +11,7 @@ use crate::{
     header::{self, name},
     job::{Job, unreadable},
     ragged::RaggedRows,
+    spool::Input,
     table::{Origin, REASON, Table},
 };
 
@@ -66,16 +66,14 @@ impl Walk {
     /// Starts reading, and consumes the header if there is one. A new table gets its columns from the header.
     pub(crate) fn begin(
         job: &Job,
-        file: &File,
+        file: &Input,
         table: Table,
         what: &'static str,
     ) -> Result<Self, FileError> {
-        let mut reader = file.try_clone().map_err(|error| unreadable(&error))?;
-        reader.rewind().map_err(|error| unreadable(&error))?;
-        let length = reader.metadata().ok().map(|data| data.len());
-        let progress = Progress::begin(what, length, job.progress);
+        let content =
+            file.read_with_progress(what, job.progress).map_err(|error| unreadable(&error))?;
         let mut walk = Self {
-            reader: Reader::new(WithProgress { inner: reader, progress }, job.form.clone()),
+            reader: Reader::new(content, job.form.clone()),
             table,
             layout: None,
             last_names: Arc::default(),

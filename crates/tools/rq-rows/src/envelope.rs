@@ -2,7 +2,7 @@
 
 use std::io::BufRead;
 
-use crate::{FileError, FileFormat, FormatOptions};
+use crate::{FileError, FileFormat, FormatOptions, reader::ROW_BYTES_MAX};
 
 /// The keys under which web APIs commonly return their rows.
 const USUAL_KEYS: [&str; 5] = ["data", "rows", "records", "results", "value"];
@@ -41,7 +41,7 @@ pub(crate) fn find_rows(
     if told.json_key.as_deref() == Some("") || form.is_exact && told.json_key.is_none() {
         return Ok(());
     }
-    let outline = outline(source);
+    let outline = outline(source, ROW_BYTES_MAX)?;
     let members = if outline.is_followed { &[][..] } else { &outline.members };
     let arrays: Vec<_> = members
         .iter()
@@ -111,12 +111,18 @@ fn holds_table(members: &[Member], may_be_row: bool, is_named_lines: bool) -> bo
 }
 
 /// Scans the first object without holding its values. It stops at unreadable text, which the reader reports later.
-fn outline(source: impl BufRead) -> Outline {
+///
+/// # Errors
+/// A member, or an element of one, has more than `row_bytes_max` bytes.
+fn outline(source: impl BufRead, row_bytes_max: usize) -> Result<Outline, FileError> {
     let mut outline = Outline::default();
     let (mut depth, mut is_quoted, mut is_escaped) = (0_usize, false, false);
     // The key being read, with its quotes; `None` within a value.
     let mut key = Some(Vec::new());
+    let mut line = 1;
+    let mut row_bytes = 0;
     for (offset, byte) in (0..).zip(source.bytes().map_while(Result::ok)) {
+        line += usize::from(byte == b'\n');
         if !is_quoted && byte.is_ascii_whitespace() {
             outline.is_multiline |= depth > 0 && matches!(byte, b'\n' | b'\r');
             continue;
@@ -125,6 +131,16 @@ fn outline(source: impl BufRead) -> Outline {
             outline.is_followed = true;
             break;
         }
+
+        // Only a comma of the object or of one of its arrays can end a row.
+        row_bytes = if byte == b',' && !is_quoted && depth <= 2 { 0 } else { row_bytes + 1 };
+        if row_bytes > row_bytes_max {
+            return Err(FileError::line(
+                line,
+                "the row has more than 128 MiB; is a quote or a } missing?",
+            ));
+        }
+
         match (&mut key, outline.members.last_mut()) {
             (Some(key), _) if (is_quoted || byte == b'"') && key.len() < KEYS_MAX => key.push(byte),
             (None, Some(member)) if member.start.len() < PANDAS_COLUMN.len() => {
@@ -153,5 +169,31 @@ fn outline(source: impl BufRead) -> Outline {
             _ => {}
         }
     }
-    outline
+    Ok(outline)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{self, BufReader, Read as _};
+
+    use super::*;
+
+    #[test]
+    fn the_scan_ends_at_the_first_row_that_is_too_long() {
+        for (start, filler) in [
+            (r#"{"a":""#, b','),
+            (r#"{""#, b'x'),
+            (r#"{"a":"#, b'1'),
+            (r#"{"a":"#, b'['),
+            (r#"{"data":[{"a":""#, b'x'),
+        ] {
+            let mut rest = io::repeat(filler).take(1_000_000);
+            let source = BufReader::new(start.as_bytes().chain(&mut rest));
+            assert!(outline(source, 1000).is_err(), "{start}");
+            assert!(rest.limit() > 990_000, "{start}: {} bytes are left", rest.limit());
+        }
+
+        let rows = format!(r#"{{"data":[{}{{}}]}}"#, r#"{"a":1,"b":2},"#.repeat(1000));
+        assert!(outline(rows.as_bytes(), 1000).is_ok_and(|outline| outline.is_closed));
+    }
 }

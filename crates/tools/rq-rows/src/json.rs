@@ -6,11 +6,14 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rq_sql::Value;
 use serde::{
     Deserialize, Deserializer,
-    de::{MapAccess, Visitor},
+    de::{Error as _, MapAccess, Visitor},
 };
 use serde_json::value::RawValue;
 
-use crate::{Row, exact, number, reader::USUAL_VALUES};
+use crate::{
+    Row, exact, number,
+    reader::{TOO_MANY_VALUES, USUAL_VALUES, VALUES_MAX},
+};
 
 /// An object whose names may occur twice, and whose numbers are as they were written.
 struct Object<'a>(Vec<(Name<'a>, &'a RawValue)>);
@@ -34,6 +37,9 @@ impl<'de: 'a, 'a> Deserialize<'de> for Object<'a> {
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
                 let mut pairs = Vec::with_capacity(USUAL_VALUES);
                 while let Some(pair) = map.next_entry()? {
+                    if pairs.len() == VALUES_MAX {
+                        return Err(A::Error::custom(TOO_MANY_VALUES));
+                    }
                     pairs.push(pair);
                 }
                 Ok(Object(pairs))

@@ -91,9 +91,11 @@ impl FileError {
 impl fmt::Display for FileError {
     /// Formats the part of the message after `FILE:`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The reason may quote a value of any length.
+        let reason = rq_text::shortened(&self.reason);
         match self.column {
-            Some(column) => write!(f, "{}: column {column}: {}", self.line, self.reason),
-            None => write!(f, "{}: {}", self.line, self.reason),
+            Some(column) => write!(f, "{}: column {column}: {reason}", self.line),
+            None => write!(f, "{}: {reason}", self.line),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Finds the elements of a JSON list without holding the list in memory.
 
-use std::io::BufRead;
+use std::io::{self, BufRead};
 
 use crate::{FileError, reader::ROW_BYTES_MAX};
 
@@ -67,6 +67,10 @@ impl List {
                 return Ok(Some((element.line, element.text)));
             }
         }
+
+        // A compressed file has its checksum at its end.
+        io::copy(source, &mut io::sink())
+            .map_err(|error| FileError::line(self.line_ends + 1, error.to_string()))?;
         if self.depth > 0 {
             return Err(FileError::line(
                 element.line,

@@ -15,6 +15,13 @@ use crate::{
 /// Maximum size of a row in bytes. A larger row indicates a missing quote.
 pub(crate) const ROW_BYTES_MAX: usize = 128 << 20;
 
+/// The most values in a row. It exceeds the columns of a table, because a spreadsheet may save thousands of empty ones.
+pub(crate) const VALUES_MAX: usize = 20_000;
+
+/// The error for a row with more than [`VALUES_MAX`] values.
+pub(crate) const TOO_MANY_VALUES: &str =
+    "the row has more than 20,000 values, and a table has at most 2,000 columns";
+
 /// The number of values for which a row reserves space, since growing is slow.
 pub(crate) const USUAL_VALUES: usize = 16;
 
@@ -123,6 +130,19 @@ impl Reader {
         Ok(Some(row))
     }
 
+    /// Whether a row of CSV or TSV exceeds [`VALUES_MAX`]. Its values would take far more memory than its text.
+    fn has_too_many_values(&self, text: &str) -> bool {
+        let separator = self.form.separator;
+        match self.form.format {
+            _ if text.len() < VALUES_MAX => false,
+            Format::Csv => separated::separators(text, separator).nth(VALUES_MAX - 1).is_some(),
+            Format::Tsv => {
+                text.bytes().filter(|byte| *byte == separator).nth(VALUES_MAX - 1).is_some()
+            }
+            Format::Ndjson => false,
+        }
+    }
+
     /// Reads the next row.
     fn read(&mut self) -> Result<Option<Row>, FileError> {
         loop {
@@ -142,6 +162,13 @@ impl Reader {
             if text.trim_matches(' ').is_empty() && !is_row {
                 continue;
             }
+            if self.has_too_many_values(&text) {
+                return Err(FileError::line(
+                    line,
+                    format!("{TOO_MANY_VALUES}; check --delimiter, and the line endings"),
+                ));
+            }
+
             let mut row = Row { line, names: None, values: Vec::new(), rounded: Vec::new(), text };
             let parsed = match self.form.format {
                 Format::Csv => {
@@ -176,5 +203,42 @@ impl Iterator for Reader {
             Some(Ok(_)) => false,
         };
         read
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_row_with_too_many_values_is_refused_before_it_is_parsed() {
+        let line = |values: usize, separator: &str| vec!["a"; values].join(separator);
+        let object = |values: usize| {
+            format!(
+                "{{{}}}",
+                Vec::from_iter((0..values).map(|key| format!("\"{key}\":1"))).join(",")
+            )
+        };
+        for values in [VALUES_MAX, VALUES_MAX + 1] {
+            for (name, text) in [
+                ("a.csv", line(values, ",")),
+                ("a.tsv", line(values, "\t")),
+                ("a.ndjson", object(values)),
+            ] {
+                let form = FileFormat::find(
+                    name.as_ref(),
+                    &text.as_bytes()[..100],
+                    &crate::FormatOptions::default(),
+                )
+                .unwrap();
+                match Reader::new(std::io::Cursor::new(text), form).next().unwrap() {
+                    Ok(row) => assert_eq!(row.values.len(), VALUES_MAX, "{name}"),
+                    Err(error) => assert!(
+                        values > VALUES_MAX && error.reason.contains(TOO_MANY_VALUES),
+                        "{name}: {error}"
+                    ),
+                }
+            }
+        }
     }
 }

@@ -125,13 +125,16 @@ pub(crate) fn choose_dialect(form: &mut FileFormat, source: impl BufRead) {
     }
 }
 
-/// Collects the signs in a file. It stops at an unreadable line, which the reader reports later.
+/// Collects the signs in a file. It stops at an unreadable or overlong line, which the reader reports later.
 fn scan(form: &FileFormat, mut source: impl BufRead) -> Signs {
     let (mut signs, mut at, mut line) = (Signs::default(), At::Begin, Vec::new());
     let null = form.null.as_deref().map(str::as_bytes);
     while let Ok(1..) =
         source.by_ref().take(ROW_BYTES_MAX as u64).read_until(form.line_end, &mut line)
     {
+        if line.len() == ROW_BYTES_MAX {
+            break;
+        }
         let text = line.strip_suffix(&[form.line_end]).unwrap_or(&line);
         let text = text.strip_suffix(b"\r").unwrap_or(text);
         at = signs.note_quotes(at, text, form.separator);
