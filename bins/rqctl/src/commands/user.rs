@@ -1,6 +1,9 @@
 //! `user`: lists and edits the users in a file.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::HashSet,
+    path::{Path, PathBuf},
+};
 
 use rq_command::Context;
 use rq_sql::grants::{ALL_TABLES, Grant, TableGrants};
@@ -205,10 +208,9 @@ fn set<'a>(
 ) -> Edit<'a> {
     let mut changes = Vec::new();
     let held = entry.permissions();
-    let includes = |all: &[String], some: &[String]| {
-        some.iter().all(|wanted| all.iter().any(|other| is_same_permission(wanted, other)))
-    };
-    let has_permissions = includes(&held, permissions) && includes(permissions, &held);
+    let keys =
+        |names: &[String]| names.iter().map(|name| permission_key(name)).collect::<HashSet<_>>();
+    let has_permissions = keys(&held) == keys(permissions);
     if !permissions.is_empty() && !has_permissions {
         entry.set_permissions(permissions);
         changes.push(format!("the permissions {}", permissions.join(", ")));
@@ -226,9 +228,18 @@ fn set<'a>(
 
 /// The permission to join as a read replica has two names, and the names in a grant ignore case.
 fn is_same_permission(a: &str, b: &str) -> bool {
-    a == b
-        || [a, b].iter().all(|it| it.starts_with("join-read-"))
-        || (!a.starts_with("app:") && a.eq_ignore_ascii_case(b))
+    permission_key(a) == permission_key(b)
+}
+
+/// A text that is equal for all spellings of a permission.
+fn permission_key(name: &str) -> String {
+    if name.starts_with("join-read-") {
+        "join-read-".to_owned()
+    } else if name.starts_with("app:") {
+        name.to_owned()
+    } else {
+        name.to_ascii_lowercase()
+    }
 }
 
 /// Whether `held` is a grant on a table or a column that the grant `wider` includes.
@@ -434,9 +445,12 @@ fn report(
 }
 
 fn list(UsersFile { mut entries }: UsersFile) -> Report {
-    let names: Vec<_> = entries.iter().map(|entry| entry.name().to_owned()).collect();
-    let mut later = names.iter();
-    entries.retain(|_| later.next().is_some_and(|name| !later.as_slice().contains(name)));
+    // Of several entries with one name, the last one counts.
+    let mut seen = HashSet::new();
+    entries.reverse();
+    entries.retain(|entry| seen.insert(entry.name().to_owned()));
+    entries.reverse();
+
     let row = |entry: &UserEntry| {
         vec![
             entry.name().to_owned(),

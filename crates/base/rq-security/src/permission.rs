@@ -190,7 +190,7 @@ impl Grants {
 
     /// The first permission of a user, or of everybody, that bypasses the user's own grants.
     pub(crate) fn bypassing_permission(&self, everybody: &Self) -> Option<Permission> {
-        let combined = self.with(everybody).permissions;
+        let combined = Permissions(self.permissions.0 | everybody.permissions.0);
         let bypasses = |permission: &Permission| match permission {
             Permission::Query => self.tables.has(Privilege::Select),
             _ => !self.tables.is_empty(),

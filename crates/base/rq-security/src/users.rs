@@ -15,7 +15,7 @@ use std::{
     io::Read as _,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    sync::{Arc, PoisonError, RwLock},
+    sync::{Arc, OnceLock, PoisonError, RwLock},
     time::Duration,
 };
 
@@ -103,8 +103,9 @@ struct UserTable {
 struct User {
     secret: Secret,
     permissions: Grants,
-    /// The same together with those of everybody.
-    combined: Grants,
+    /// The same together with those of everybody. They are combined at the first request, because doing so for all
+    /// users would take their number times the grants of everybody.
+    combined: OnceLock<Grants>,
 }
 
 /// How the credentials file stores a user's password.
@@ -295,11 +296,9 @@ impl UsersFile {
 }
 
 impl UserTable {
-    /// Adds the grants of everybody to those of each user, and describes the result.
-    fn combine_grants(&mut self) {
-        for (name, user) in self.users.iter_mut().collect::<BTreeMap<_, _>>() {
-            user.combined = user.permissions.with(&self.everybody);
-
+    /// Lists the grants, and the permissions that bypass them.
+    fn describe_grants(&mut self) {
+        for (name, user) in self.users.iter().collect::<BTreeMap<_, _>>() {
             for grant in user.permissions.tables.iter() {
                 self.report.grants.entry(grant.to_string()).or_insert_with(|| name.clone());
             }
@@ -342,13 +341,13 @@ fn load(path: &Path, verifier: &Verifier) -> Result<UserTable, Error> {
         }
         table
             .users
-            .insert(username.clone(), User { secret, permissions, combined: Grants::default() });
+            .insert(username.clone(), User { secret, permissions, combined: OnceLock::new() });
     }
     if !refusals.is_empty() {
         return Err(Error::UnsafePasswords { path: path.to_owned(), reason: refusals.join("; ") });
     }
 
-    table.combine_grants();
+    table.describe_grants();
     let costliest = table.users.values().map(|user| &user.secret).max_by_key(|one| one.cost());
     table.decoy = costliest.and_then(Secret::decoy);
     table.digest = digest_of(&table.users);

@@ -161,32 +161,62 @@ fn table_within(
     header: &[&str],
     rows: impl IntoIterator<Item = Vec<String>>,
 ) -> String {
+    // Keep each cell on one line.
+    let one_line = |cell: &String| printable(cell).replace(['\n', '\t'], " ");
+    let rows = rows.into_iter().map(|row| row.iter().map(one_line).collect::<Vec<_>>());
+    let Some(width) = width else { return unwrapped_table(header, rows) };
+
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     if !header.is_empty() {
         table.set_header(header.iter().copied());
     }
-    for row in rows {
-        // Keep each cell on one line.
-        table.add_row(row.iter().map(|cell| printable(cell).replace(['\n', '\t'], " ")));
-    }
-    if let Some(width) = width {
-        let columns = 0..table.column_iter().count();
-        let mut least: Vec<_> =
-            columns.map(|column| Some(least_width(&table, column).min(width))).collect();
-        for column in spare.iter().filter_map(|name| header.iter().position(|it| it == name)) {
-            if least.iter().flatten().map(|least| u32::from(*least)).sum::<u32>() > width.into() {
-                least[column] = None;
-            }
+    table.add_rows(rows);
+
+    let columns = 0..table.column_iter().count();
+    let mut least: Vec<_> =
+        columns.map(|column| Some(least_width(&table, column).min(width))).collect();
+    for column in spare.iter().filter_map(|name| header.iter().position(|it| it == name)) {
+        if least.iter().flatten().map(|least| u32::from(*least)).sum::<u32>() > width.into() {
+            least[column] = None;
         }
-        let lower = |least| ColumnConstraint::LowerBoundary(Width::Fixed(least));
-        table.set_constraints(
-            least.into_iter().map(|it| it.map_or(ColumnConstraint::Hidden, lower)),
-        );
-        table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
     }
+    let lower = |least| ColumnConstraint::LowerBoundary(Width::Fixed(least));
+    table.set_constraints(least.into_iter().map(|it| it.map_or(ColumnConstraint::Hidden, lower)));
+    table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
     let lines = table.lines().map(|line| format!("{}\n", line.trim_end()));
     lines.collect()
+}
+
+/// Lays out a table that need not fit a terminal. The library would pad every line to the longest cell of the last column.
+fn unwrapped_table(header: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
+    let mut lines = Vec::new();
+    if !header.is_empty() {
+        lines.push(header.iter().map(|name| (*name).to_owned()).collect());
+    }
+    lines.extend(rows);
+
+    // Even an empty column is one character wide.
+    let mut widths = vec![1; lines.iter().map(Vec::len).max().unwrap_or(0)];
+    for cells in &lines {
+        for (width, cell) in widths.iter_mut().zip(cells) {
+            *width = measure_text_width(cell).max(*width);
+        }
+    }
+
+    let mut text = String::new();
+    for cells in &lines {
+        let mut line = String::new();
+        let mut padding = 1;
+        for (width, cell) in widths.iter().zip(cells) {
+            line.extend(std::iter::repeat_n(' ', padding));
+            line += cell;
+            padding = width - measure_text_width(cell) + 2;
+        }
+        text += line.trim_end();
+        text.push('\n');
+    }
+    text
 }
 
 /// The minimum width of a column, including its padding.
@@ -303,5 +333,26 @@ mod tests {
         let text = table(&["A", "B"], [vec!["x\n\u{1b}[1m".to_owned(), "y".to_owned()]]);
         assert_eq!(text.lines().count(), 2, "{text}");
         assert!(text.contains("x \\u001b[1m"), "{text}");
+    }
+
+    #[test]
+    fn a_table_for_a_pipe_looks_as_on_a_wide_terminal_and_never_wraps() {
+        let rows = [["a", "", "日本語", "x"], ["longer", "", "b\tc", ""]]
+            .map(|row| row.map(str::to_owned).to_vec());
+        for header in [&["ONE", "", "3", "LAST"][..], &[]] {
+            assert_eq!(
+                table_within(None, &[], header, rows.clone()),
+                table_within(Some(200), &[], header, rows.clone())
+            );
+        }
+
+        let long = "grant, ".repeat(20_000) + "end";
+        let text = table_within(
+            None,
+            &[],
+            &[],
+            [vec!["a".to_owned(), long.clone()], vec!["b".to_owned(), "c".to_owned()]],
+        );
+        assert_eq!(text, format!(" a  {long}\n b  c\n"));
     }
 }

@@ -80,7 +80,10 @@ impl<'a> Login<'a> {
     /// The decision with the right password.
     fn as_user(&self) -> AccessDecision {
         let Some(access) = self.access else { return AccessDecision::Allow };
-        let decision = self.user().and_then(|user| judge(&user.combined, access));
+        let decision = self.user().and_then(|user| {
+            let combine = || user.permissions.with(&self.table.everybody);
+            judge(user.combined.get_or_init(combine), access)
+        });
         decision.unwrap_or_else(|| AccessDecision::Forbid(format!("the user needs {access}")))
     }
 }
