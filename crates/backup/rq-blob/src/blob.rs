@@ -185,12 +185,12 @@ impl Blob {
                 local::run(path, |path| Ok(Version::local(fs::read(path)?.into()))).await
             }
             Location::Cloud { bucket, key, .. } => {
-                let read = bucket.request(|store| async move {
-                    let object = store.get(key).await?;
-                    let ObjectMeta { e_tag, version: generation, .. } = object.meta.clone();
-                    Ok(Version { content: object.bytes().await?, e_tag, generation })
-                });
-                read.await
+                let read = async {
+                    let download = Download::start(bucket, key, None).await?;
+                    let ObjectMeta { e_tag, version: generation, .. } = download.version().clone();
+                    Ok(Version { content: download.into_bytes().await?, e_tag, generation })
+                };
+                Box::pin(read).await
             }
         })
     }
@@ -272,7 +272,9 @@ impl Blob {
         let mode = expected.map_or(PutMode::Create, |Version { e_tag, generation, .. }| {
             PutMode::Update(UpdateVersion { e_tag: e_tag.clone(), version: generation.clone() })
         });
-        let is_unchanged = async { Ok(self.get().await?.map(|found| found.content) == old) };
+        let old = &old;
+        let is_unchanged =
+            || async move { Ok(self.get().await?.map(|found| found.content) == *old) };
         let stored = bucket.put_if(key, &content, mode.into(), is_unchanged).await?;
         Ok(stored.map(|stored| Version {
             content,
@@ -299,7 +301,7 @@ impl Blob {
                     .await;
             }
         };
-        let is_free = async { Ok(!self.exists().await?) };
+        let is_free = || async move { Ok(!self.exists().await?) };
         if length <= CREATE_PART_BYTES {
             let (content, _) = read_next(file, source, length).await?;
             let attributes = bucket.data_attributes(metadata);

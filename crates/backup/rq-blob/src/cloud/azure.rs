@@ -33,10 +33,16 @@ pub(super) fn connector(
     }
     let builder = builder
         .with_container_name(container)
-        .with_client_options(client_options(endpoint.as_deref(), given(&settings.ca_file))?)
-        .with_http_connector(LayerConnector);
-    let connect: Connector =
-        Arc::new(move |_, retries| Ok(Arc::new(builder.clone().with_retry(retries).build()?)));
+        .with_client_options(client_options(endpoint.as_deref(), given(&settings.ca_file))?);
+    let connect: Connector = Arc::new(move |_, retries| {
+        Ok(Arc::new(
+            builder
+                .clone()
+                .with_http_connector(LayerConnector::new(&retries))
+                .with_retry(retries)
+                .build()?,
+        ))
+    });
     Ok((connect, endpoint))
 }
 

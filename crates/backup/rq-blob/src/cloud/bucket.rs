@@ -19,13 +19,18 @@ use bytes::Bytes;
 use object_store::{
     Attribute, Attributes, BackoffConfig,
     Error::{AlreadyExists, NotImplemented, PermissionDenied, Precondition, Unauthenticated},
-    GetOptions, GetResult, ObjectStore, ObjectStoreExt as _, PutMode, PutOptions, PutResult,
-    RetryConfig,
+    GetOptions, GetResult, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, PutOptions,
+    PutResult, RetryConfig,
     path::Path as Key,
 };
 use rq_sync::lock;
 
-use super::{explain::element, file_server::not_found, settings::Provider};
+use super::{
+    explain::element,
+    file_server::not_found,
+    settings::Provider,
+    silence::{self, CHECK_TIME, ConditionalWrite, SIGNATURE_LIFETIME},
+};
 use crate::{Error, OpenError, Step, timeout::bounded_request};
 
 /// How often one request is repeated after an adaptation: once for the region, once for checksums.
@@ -33,9 +38,6 @@ const ADAPTATIONS_MAX: usize = 2;
 
 /// An upload of more bytes can outlast the `retry_timeout` of other requests on a slow link.
 const SMALL_UPLOAD_BYTES: usize = 128 << 10;
-
-/// How long stores accept a signed request. The library does not sign a request again for a retry.
-const SIGNATURE_LIFETIME: Duration = Duration::from_mins(15);
 
 /// Builds the library's client.
 pub(super) type Connector = Arc<
@@ -73,7 +75,7 @@ impl Retries {
             Self::Check => RetryConfig {
                 backoff: BackoffConfig { max_backoff: seconds(1), ..default.backoff },
                 max_retries: 1000,
-                retry_timeout: seconds(3),
+                retry_timeout: CHECK_TIME,
             },
         }
     }
@@ -299,7 +301,46 @@ impl Bucket {
 
     /// Makes a conditional PUT; `None` if the condition failed. If the store has no conditional writes, awaits `condition`
     /// and then writes unconditionally.
-    pub(crate) async fn put_if(
+    pub(crate) async fn put_if<Condition: Future<Output = Result<bool, Error>>>(
+        &self,
+        key: &Key,
+        content: &Bytes,
+        mut options: PutOptions,
+        condition: impl Fn() -> Condition,
+    ) -> Result<Option<PutResult>, Error> {
+        let write = ConditionalWrite::default();
+        options.extensions.insert(write.clone());
+        let repeats = silence::is_repeated(&self.retries.config());
+        let is_repeated = |error: &Error| {
+            repeats
+                && write.may_be_stored()
+                && matches!(error, Error::Cloud(error) if silence::is_unanswered(error))
+        };
+        let attempt = || self.try_put_if(key, content, options.clone(), condition());
+
+        match silence::repeat_while(is_repeated, attempt).await? {
+            // The condition may have failed only because an earlier attempt has succeeded.
+            None if write.may_be_stored() => self.find_stored(key, content).await,
+            outcome => Ok(outcome),
+        }
+    }
+
+    /// The version of an object, if it has exactly this content.
+    async fn find_stored(&self, key: &Key, content: &Bytes) -> Result<Option<PutResult>, Error> {
+        let comparing = self.request(|store| async move {
+            let object = store.get(key).await?;
+            let ObjectMeta { size, e_tag, version, .. } = object.meta.clone();
+            let is_equal = size == content.len() as u64 && object.bytes().await? == content;
+            Ok(is_equal.then(|| PutResult { e_tag, version, extensions: Default::default() }))
+        });
+        match Box::pin(comparing).await {
+            Err(error) if error.is_missing() => Ok(None),
+            outcome => outcome,
+        }
+    }
+
+    /// One attempt of [`Self::put_if`], which finds out how the store wants its conditions.
+    async fn try_put_if(
         &self,
         key: &Key,
         content: &Bytes,

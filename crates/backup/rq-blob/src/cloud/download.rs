@@ -46,6 +46,11 @@ impl Download {
         })
     }
 
+    /// The object as the first response has described it.
+    pub(crate) fn version(&self) -> &ObjectMeta {
+        &self.version
+    }
+
     pub(crate) fn into_stream(self) -> BoxStream<'static, Result<Bytes, Error>> {
         let chunks = stream::try_unfold(self, |mut download| async move {
             Ok(download.next_chunk().await?.map(|chunk| (chunk, download)))

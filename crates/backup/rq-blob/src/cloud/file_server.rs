@@ -19,13 +19,16 @@ use futures_util::{
 use object_store::{
     CopyOptions, Error, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload,
     ObjectMeta, ObjectStore, PutMode, PutMultipartOptions, PutOptions, PutPayload, PutResult,
-    Result, path::Path as Key,
+    Result, RetryConfig, path::Path as Key,
 };
 use percent_encoding::percent_decode_str;
 use rq_sync::lock;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::file_upload::FileUpload;
+use super::{
+    file_upload::FileUpload,
+    silence::{self, ConditionalWrite, Departure, Silence},
+};
 use crate::{OpenError, progress::sending_time};
 
 /// How long a server may take for an operation, apart from the transfer of data.
@@ -109,11 +112,49 @@ pub(super) struct FileStore {
     pub(super) server: Arc<dyn FileServer>,
     /// The directories that are known to exist.
     directories: Arc<Mutex<HashSet<Key>>>,
+    /// Whether an unanswered operation is made again.
+    repeats: bool,
 }
 
 impl FileStore {
     pub(super) fn new(server: impl FileServer) -> Self {
-        Self { server: Arc::new(server), directories: Arc::default() }
+        Self { server: Arc::new(server), directories: Arc::default(), repeats: false }
+    }
+
+    /// The same store, for a client with these retries.
+    pub(super) fn with_retries(&self, retries: &RetryConfig) -> Self {
+        Self { repeats: silence::is_repeated(retries), ..self.clone() }
+    }
+
+    /// Repeats an operation that may take effect twice, while it gets no response.
+    async fn repeat<T, Attempt: Future<Output = Result<T>>>(
+        &self,
+        attempt: impl FnMut() -> Attempt,
+    ) -> Result<T> {
+        silence::repeat_while(|error| self.repeats && silence::is_silence(error), attempt).await
+    }
+
+    /// Writes a small file under a temporary name, and renames it.
+    async fn put_once(&self, key: &Key, payload: PutPayload) -> Result<PutResult> {
+        let temporary = self.prepare(key).await?;
+        let length = payload.content_length();
+        let permit = self.server.admit(Transfer::SmallUpload).await;
+        let (departure, chunks) = Departure::observe(payload);
+        let writing = self.server.write(&temporary, stream::iter(chunks).boxed(), Some(length));
+        let written =
+            unless_silent(&*self.server, departure.await_response(RESPONSE_TIMEOUT, writing).await)
+                .await;
+        drop(permit);
+
+        let stored = match written {
+            Ok(()) => self.rename_once(&temporary, key).await,
+            Err(error) => Err(error),
+        };
+        if stored.is_err() {
+            // The first error is the more useful one.
+            drop(self.discard(&temporary).await);
+        }
+        stored
     }
 
     /// Creates the directory of `key`, and returns a temporary name in that directory.
@@ -143,10 +184,37 @@ impl FileStore {
         Ok(())
     }
 
-    /// Gives a complete temporary file its name.
-    pub(super) async fn commit(&self, temporary: &Key, key: &Key) -> Result<PutResult> {
+    /// Gives a complete temporary file of this size its name.
+    pub(super) async fn commit(&self, temporary: &Key, key: &Key, bytes: u64) -> Result<PutResult> {
+        let mut is_repetition = false;
+        self.repeat(|| {
+            let may_be_renamed = std::mem::replace(&mut is_repetition, true);
+            async move {
+                let is_renamed = may_be_renamed
+                    && self.size_of(temporary).await?.is_none()
+                    && self.size_of(key).await? == Some(bytes);
+                if is_renamed {
+                    Ok(without_version())
+                } else {
+                    self.rename_once(temporary, key).await
+                }
+            }
+        })
+        .await
+    }
+
+    /// The size of a file; `None` if it is missing.
+    async fn size_of(&self, key: &Key) -> Result<Option<u64>> {
+        let reading = self.server.read(key, GetOptions::new().with_head(true));
+        match in_time(&*self.server, 0, reading).await {
+            Err(Error::NotFound { .. }) => Ok(None),
+            found => Ok(Some(found?.meta.size)),
+        }
+    }
+
+    async fn rename_once(&self, temporary: &Key, key: &Key) -> Result<PutResult> {
         in_time(&*self.server, 0, self.server.rename(temporary, key)).await?;
-        Ok(PutResult { e_tag: None, version: None, extensions: Default::default() })
+        Ok(without_version())
     }
 
     /// Removes the temporary file of a failed upload.
@@ -175,20 +243,10 @@ impl ObjectStore for FileStore {
         if options.mode != PutMode::Overwrite {
             return Err(self.not_implemented("conditional write"));
         }
-        let (temporary, length) = (self.prepare(key).await?, payload.content_length());
-        let permit = self.server.admit(Transfer::SmallUpload).await;
-        let writing = self.server.write(&temporary, stream::iter(payload).boxed(), Some(length));
-        let written = in_time(&*self.server, length, writing).await;
-        drop(permit);
-        let stored = match written {
-            Ok(()) => self.commit(&temporary, key).await,
-            Err(error) => Err(error),
+        let Some(write) = options.extensions.get::<ConditionalWrite>() else {
+            return self.repeat(|| self.put_once(key, payload.clone())).await;
         };
-        if stored.is_err() {
-            // The first error is the more useful one.
-            drop(self.discard(&temporary).await);
-        }
-        stored
+        self.put_once(key, payload).await.inspect_err(|_| write.note_doubt())
     }
 
     async fn put_multipart_opts(
@@ -196,14 +254,16 @@ impl ObjectStore for FileStore {
         key: &Key,
         _: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        let temporary = self.prepare(key).await?;
+        let temporary = self.repeat(|| self.prepare(key)).await?;
         let permit = self.server.admit(Transfer::StreamedUpload).await;
         Ok(Box::new(FileUpload::start(self.clone(), temporary, key.clone(), permit)))
     }
 
     async fn get_opts(&self, key: &Key, options: GetOptions) -> Result<GetResult> {
         let permit = self.server.admit(Transfer::Download).await;
-        let mut result = in_time(&*self.server, 0, self.server.read(key, options)).await?;
+        let mut result = self
+            .repeat(|| in_time(&*self.server, 0, self.server.read(key, options.clone())))
+            .await?;
         let (meta, range) = (result.meta.clone(), result.range.clone());
         let attributes = std::mem::take(&mut result.attributes);
         // The file stays open as long as its stream.
@@ -219,10 +279,13 @@ impl ObjectStore for FileStore {
         &self,
         keys: BoxStream<'static, Result<Key>>,
     ) -> BoxStream<'static, Result<Key>> {
-        let server = Arc::clone(&self.server);
+        let store = self.clone();
         let remove = move |key: Key| {
-            let server = Arc::clone(&server);
-            async move { in_time(&*server, 0, server.remove(&key)).await.map(|()| key) }
+            let store = store.clone();
+            async move {
+                store.repeat(|| in_time(&*store.server, 0, store.server.remove(&key))).await?;
+                Ok(key)
+            }
         };
         keys.and_then(remove).boxed()
     }
@@ -242,12 +305,8 @@ impl ObjectStore for FileStore {
     async fn list_with_delimiter(&self, prefix: Option<&Key>) -> Result<ListResult> {
         /// The size of the listing of a day's restore points.
         const LISTING_BYTES: usize = 16 << 20;
-        in_time(
-            &*self.server,
-            LISTING_BYTES,
-            self.server.list(&prefix.cloned().unwrap_or_default()),
-        )
-        .await
+        let directory = prefix.cloned().unwrap_or_default();
+        self.repeat(|| in_time(&*self.server, LISTING_BYTES, self.server.list(&directory))).await
     }
 
     async fn copy_opts(&self, _: &Key, _: &Key, _: CopyOptions) -> Result<()> {
@@ -272,19 +331,34 @@ pub(super) fn not_found(key: &Key) -> Error {
     Error::NotFound { path: key.to_string(), source: "no such file".into() }
 }
 
-/// Limits the duration of an operation that transfers this many bytes. A connection on which an
-/// operation has timed out is not reused.
+/// Limits the duration of an operation that transfers this many bytes.
 pub(super) async fn in_time<T>(
     server: &dyn FileServer,
     bytes: usize,
     operation: impl Future<Output = Result<T>>,
 ) -> Result<T> {
     let timeout = RESPONSE_TIMEOUT + sending_time(bytes);
-    let result = tokio::time::timeout(timeout, operation).await;
-    if result.is_err() {
+    let outcome = tokio::time::timeout(timeout, operation).await;
+    unless_silent(server, outcome.map_err(|_| Silence::Response(timeout))).await
+}
+
+/// Turns silence into an error. A connection on which an operation has timed out is not reused.
+async fn unless_silent<T>(
+    server: &dyn FileServer,
+    outcome: Result<Result<T>, Silence>,
+) -> Result<T> {
+    if outcome.is_err() {
         server.disconnect().await;
     }
-    result.map_err(|_| failure(format!("no response within {} s", timeout.as_secs())))?
+    outcome.map_err(silent)?
+}
+
+pub(super) fn silent(silence: Silence) -> Error {
+    Error::Generic { store: STORE, source: Box::new(silence) }
+}
+
+fn without_version() -> PutResult {
+    PutResult { e_tag: None, version: None, extensions: Default::default() }
 }
 
 fn parent(key: &Key) -> Key {

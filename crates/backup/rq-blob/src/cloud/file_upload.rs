@@ -106,7 +106,7 @@ impl MultipartUpload for FileUpload {
                 self.bytes
             )));
         }
-        self.store.commit(&self.temporary, &self.key).await
+        self.store.commit(&self.temporary, &self.key, self.bytes).await
     }
 
     async fn abort(&mut self) -> Result<()> {

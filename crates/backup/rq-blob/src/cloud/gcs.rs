@@ -43,11 +43,17 @@ pub(super) fn connector(
     let builder = builder
         .with_bucket_name(bucket)
         .with_client_options(client_options(endpoint.as_deref(), given(&settings.ca_file))?)
-        .with_http_connector(LayerConnector)
         // Compatible stores and proxies lack the batch API, and objects are deleted one at a time anyway.
         .with_disable_bulk_delete(true);
-    let connect: Connector =
-        Arc::new(move |_, retries| Ok(Arc::new(builder.clone().with_retry(retries).build()?)));
+    let connect: Connector = Arc::new(move |_, retries| {
+        Ok(Arc::new(
+            builder
+                .clone()
+                .with_http_connector(LayerConnector::new(&retries))
+                .with_retry(retries)
+                .build()?,
+        ))
+    });
     Ok((connect, endpoint))
 }
 

@@ -1,47 +1,62 @@
-//! The layer between the library and its HTTP client: limits the wait for a response and for its data, and
-//! tells the library which failures to retry.
+//! The layer between the library and its HTTP client: limits the wait for a response and for its data,
+//! repeats a request that gets none, and tells the library which failures to retry.
 
-use std::{error::Error, io, time::Duration};
+use std::{error::Error, time::Duration};
 
 use async_trait::async_trait;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderValue, Method, StatusCode, header::DATE};
 use http_body_util::{BodyExt as _, StreamBody};
 use object_store::{
-    ClientOptions,
+    ClientOptions, PutPayload, RetryConfig,
     client::{
-        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
-        HttpResponseBody, HttpService, ReqwestConnector,
+        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
+        HttpResponse, HttpResponseBody, HttpService, ReqwestConnector,
     },
 };
+use tokio::time::Instant;
 
 use super::{
     READ_TIMEOUT,
     explain::{TLS_FAILURES, element, root_cause},
     listing,
+    silence::{self, ConditionalWrite, Departure, SIGNATURE_LIFETIME, Silence},
 };
-use crate::{Step, progress::sending_time};
+use crate::Step;
 
 /// How long the store may take to begin its response, after the request has been sent.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Creates the library's HTTP clients, each inside a [`Layer`].
 #[derive(Debug)]
-pub(super) struct LayerConnector;
+pub(super) struct LayerConnector {
+    repeats: bool,
+}
+
+impl LayerConnector {
+    pub(super) fn new(retries: &RetryConfig) -> Self {
+        Self { repeats: silence::is_repeated(retries) }
+    }
+}
 
 impl HttpConnector for LayerConnector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(Layer(ReqwestConnector::default().connect(options)?)))
+        let client = ReqwestConnector::default().connect(options)?;
+        Ok(HttpClient::new(Layer { client, repeats: self.repeats }))
     }
 }
 
 #[derive(Debug)]
-struct Layer(HttpClient);
+pub(super) struct Layer {
+    pub(super) client: HttpClient,
+    /// Whether an unanswered request is sent again.
+    pub(super) repeats: bool,
+}
 
 impl Layer {
     /// Sends a request, and advances the current step while the response arrives.
     async fn execute(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let response = self.0.execute(request).await?.map(with_read_timeout);
+        let response = self.client.execute(request).await?.map(with_read_timeout);
         // An error that the library retries is no progress.
         if !response.status().is_success() {
             return Ok(response);
@@ -54,18 +69,16 @@ impl Layer {
         };
         Ok(response.map(|body| HttpResponseBody::new(body.map_frame(count_frame))))
     }
-}
 
-#[async_trait]
-impl HttpService for Layer {
-    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        add_date(&mut request);
+    /// Makes one attempt, and corrects its response for the library.
+    async fn attempt(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let timeout = timeout_of(&request);
         let is_head = request.method() == Method::HEAD;
         let is_listing = request.uri().query().is_some_and(listing::is_listing);
-        let Ok(response) = tokio::time::timeout(timeout, self.execute(request)).await else {
-            return Err(timed_out("response", timeout));
-        };
+        let (departure, request) = observe_body(request).await?;
+        let response =
+            departure.await_response(timeout, self.execute(request)).await.map_err(timed_out)?;
+
         let response = response.map_err(|error| match is_tls_failure(&error) {
             true => HttpError::new(HttpErrorKind::Unknown, error),
             false => error,
@@ -82,16 +95,62 @@ impl HttpService for Layer {
     }
 }
 
-fn timed_out(missing: &str, timeout: Duration) -> HttpError {
-    let message = format!("no {missing} within {} s", timeout.as_secs());
-    HttpError::new(HttpErrorKind::Timeout, io::Error::other(message))
+#[async_trait]
+impl HttpService for Layer {
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        add_date(&mut request);
+        if let Some(write) = request.extensions().get::<ConditionalWrite>().cloned() {
+            let outcome = self.attempt(request).await;
+            if outcome.as_ref().map_or(true, |response| response.status().is_server_error()) {
+                write.note_doubt();
+            }
+
+            // The library would repeat a write whose condition is emulated, without checking that again.
+            return outcome.map_err(|error| {
+                if silence::is_unanswered(&error) {
+                    HttpError::new(HttpErrorKind::Unknown, error)
+                } else {
+                    error
+                }
+            });
+        }
+
+        let began = Instant::now();
+        let is_repeated = |error: &HttpError| {
+            self.repeats && silence::is_silence(error) && began.elapsed() < SIGNATURE_LIFETIME
+        };
+        silence::repeat_while(is_repeated, || self.attempt(request.clone())).await
+    }
+}
+
+/// Replaces the body of a request by one whose departure is observed.
+async fn observe_body(request: HttpRequest) -> Result<(Departure, HttpRequest), HttpError> {
+    let (head, mut body) = request.into_parts();
+    // The client announces the length of a body only if that is a single buffer, so the kind must not change.
+    let is_single_buffer = body.as_bytes().is_some();
+    let mut chunks = Vec::new();
+    while let Some(frame) = body.frame().await {
+        chunks.extend(frame?.into_data());
+    }
+
+    let (departure, mut chunks) = Departure::observe(chunks);
+    let body: HttpRequestBody = if is_single_buffer {
+        chunks.pop().unwrap_or_default().into()
+    } else {
+        PutPayload::from_iter(chunks).into()
+    };
+    Ok((departure, HttpRequest::from_parts(head, body)))
+}
+
+fn timed_out(silence: Silence) -> HttpError {
+    HttpError::new(HttpErrorKind::Timeout, silence)
 }
 
 /// Makes a body fail once it has been silent for [`READ_TIMEOUT`].
 fn with_read_timeout(body: HttpResponseBody) -> HttpResponseBody {
     let frames = stream::try_unfold(body, |mut body| async move {
         let Ok(frame) = tokio::time::timeout(READ_TIMEOUT, body.frame()).await else {
-            return Err(timed_out("data", READ_TIMEOUT));
+            return Err(timed_out(Silence::Data(READ_TIMEOUT)));
         };
         Ok(frame.transpose()?.map(|frame| (frame, body)))
     });
@@ -123,7 +182,7 @@ fn timeout_of(request: &HttpRequest) -> Duration {
     if is_copy || is_block_list || request.method() == Method::POST {
         return READ_TIMEOUT;
     }
-    RESPONSE_TIMEOUT + sending_time(request.body().content_length())
+    RESPONSE_TIMEOUT
 }
 
 fn is_tls_failure(error: &dyn Error) -> bool {
@@ -165,8 +224,9 @@ mod tests {
 
     #[async_trait]
     impl HttpService for SlowStore {
-        async fn call(&self, _: HttpRequest) -> Result<HttpResponse, HttpError> {
+        async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
             sleep(2 * READ_TIMEOUT).await;
+            drop(request);
             let pause = self.0;
             let frames = stream::iter(0..10).then(move |_| async move {
                 sleep(pause).await;
@@ -185,7 +245,7 @@ mod tests {
 
         let transfer = async |pause| {
             let part = HttpRequest::new(vec![0_u8; 16 << 20].into());
-            let layer = Layer(HttpClient::new(SlowStore(pause)));
+            let layer = Layer { client: HttpClient::new(SlowStore(pause)), repeats: true };
             layer.call(part).await.unwrap().into_body().bytes().await
         };
         assert_eq!(transfer(READ_TIMEOUT / 2).await.unwrap().len(), 10);

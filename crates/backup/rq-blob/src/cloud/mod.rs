@@ -18,6 +18,9 @@ mod propfind;
 mod s3;
 pub(crate) mod settings;
 mod sftp;
+mod silence;
+#[cfg(test)]
+mod silence_tests;
 pub(crate) mod ssh;
 mod webdav;
 

@@ -22,7 +22,8 @@ pub(super) fn connector(
 ) -> Result<(Connector, Option<String>), OpenError> {
     let (builder, endpoint) = resolve(bucket, settings, variables)?;
     let connect: Connector = Arc::new(move |adaptations, retries| {
-        let mut builder = builder.clone().with_retry(retries);
+        let mut builder =
+            builder.clone().with_http_connector(LayerConnector::new(&retries)).with_retry(retries);
         if let Some(region) = &adaptations.region {
             builder = builder.with_region(region);
         }
@@ -80,7 +81,6 @@ fn resolve(
     let builder = with_address(builder, bucket, endpoint.as_deref(), settings, variables, &profile)
         .with_bucket_name(bucket)
         .with_client_options(client_options(endpoint.as_deref(), ca_file)?)
-        .with_http_connector(LayerConnector)
         // Some S3-compatible stores have no bulk delete, and objects are deleted one at a time anyway.
         .with_disable_bulk_delete(true);
     Ok((builder, endpoint))

@@ -3,6 +3,7 @@
 use std::{
     io::{self, SeekFrom},
     ops::Range,
+    pin::pin,
     sync::Arc,
     time::SystemTime,
 };
@@ -18,7 +19,11 @@ use object_store::{
     path::Path as Key,
 };
 use openssh_sftp_client::{
-    Error as SftpError, Sftp, error::SftpErrorKind, file::File, metadata::MetaData,
+    Error as SftpError, Sftp,
+    error::SftpErrorKind,
+    file::File,
+    fs::{Dir, DirEntry},
+    metadata::MetaData,
 };
 use tokio::{io::AsyncSeekExt as _, sync::OwnedSemaphorePermit};
 
@@ -48,7 +53,7 @@ pub(super) fn connector(
 ) -> Result<(Connector, Option<String>), OpenError> {
     let store =
         FileStore::new(SftpServer(SshClient::shared(&Address::parse(authority)?, settings)));
-    Ok((Arc::new(move |_, _| Ok(Arc::new(store.clone()))), None))
+    Ok((Arc::new(move |_, retries| Ok(Arc::new(store.with_retries(&retries)))), None))
 }
 
 impl SftpServer {
@@ -64,6 +69,19 @@ impl SftpServer {
             self.0.disconnect(&session).await;
         }
         result.map_err(|error| explain(key, &error))
+    }
+
+    /// Reads a directory. Each response has its own timeout, so that a long listing needs no long one.
+    async fn read_entries(&self, key: &Key, directory: Dir) -> Result<Vec<DirEntry>> {
+        let mut stream = pin!(directory.read_dir());
+        let mut entries = Vec::new();
+        loop {
+            let reading = async { stream.try_next().await.map_err(|error| explain(key, &error)) };
+            match in_time(self, 0, reading).await? {
+                Some(entry) => entries.push(entry),
+                None => return Ok(entries),
+            }
+        }
     }
 
     async fn metadata(&self, key: &Key) -> Result<MetaData> {
@@ -147,12 +165,11 @@ impl FileServer for SftpServer {
     }
 
     async fn list(&self, directory: &Key) -> Result<ListResult> {
-        let reading = self.run(directory, |session, path| async move {
-            session.fs().open_dir(path).await?.read_dir().try_collect::<Vec<_>>().await
-        });
-        let entries = match reading.await {
+        let opening =
+            self.run(directory, |session, path| async move { session.fs().open_dir(path).await });
+        let entries = match in_time(self, 0, opening).await {
             Err(Error::NotFound { .. }) => Vec::new(),
-            entries => entries?,
+            opened => self.read_entries(directory, opened?).await?,
         };
         let (mut common_prefixes, mut objects) = (Vec::new(), Vec::new());
         for entry in entries {

@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use futures_util::{
-    StreamExt as _,
+    StreamExt as _, TryStreamExt as _,
     stream::{self, BoxStream},
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
@@ -32,10 +32,11 @@ use super::{
     bucket::Connector,
     client_options, endpoint_url,
     explain::{MISSING_LENGTH, TLS_FAILURES, root_cause},
-    file_server::{Address, FileServer, FileStore, failure, not_found},
+    file_server::{Address, FileServer, FileStore, failure, not_found, silent},
     http::LayerConnector,
     propfind::{self, Resource},
     settings::{StoreSettings, Variables, given},
+    silence::{Silence, is_silence},
 };
 use crate::{OpenError, Step};
 
@@ -106,17 +107,18 @@ fn connector(
         let store = HttpBuilder::new()
             .with_url(&endpoint)
             .with_client_options(options.clone())
-            .with_http_connector(LayerConnector)
+            .with_http_connector(LayerConnector::new(&retries))
             .with_retry(retries.clone())
             .build()?;
-        Ok(Arc::new(FileStore::new(WebDavServer {
+        let server = WebDavServer {
             store,
             client,
             origin: origin.clone(),
-            retries,
+            retries: retries.clone(),
             destination_form: AtomicUsize::new(0),
             omits_length: AtomicBool::new(false),
-        })))
+        };
+        Ok(Arc::new(FileStore::new(server).with_retries(&retries)))
     }))
 }
 
@@ -161,7 +163,11 @@ impl WebDavServer {
         let mut url = self.url(key);
         let (began, mut retries) = (Instant::now(), 0);
         loop {
-            let error = match self.request("PROPFIND", &url).header("Depth", depth).send().await {
+            let sending = self.request("PROPFIND", &url).header("Depth", depth).send();
+            let Ok(outcome) = tokio::time::timeout(READ_TIMEOUT, sending).await else {
+                return Err(silent(Silence::Response(READ_TIMEOUT)));
+            };
+            let error = match outcome {
                 Ok(response) if response.status() == StatusCode::NOT_FOUND => return Ok(Vec::new()),
                 Ok(response) if response.status().is_redirection() && !url.ends_with('/') => {
                     url.push('/');
@@ -172,7 +178,7 @@ impl WebDavServer {
                     let is_final =
                         status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS;
                     match read_properties(response, key).await {
-                        Err(error) if !is_final => error,
+                        Err(error) if !is_final && !is_silence(&error) => error,
                         result => return result,
                     }
                 }
@@ -312,8 +318,9 @@ impl FileServer for WebDavServer {
 
 async fn read_properties(response: Response, key: &Key) -> Result<Vec<Resource>> {
     let url = response.url().clone();
-    let body = check_status(response, key)?.bytes().await;
-    propfind::parse(&body.map_err(|error| connection_failure(&error))?, &url).map_err(|reason| {
+    let chunks = stream::try_unfold(check_status(response, key)?, next_chunk);
+    let body = chunks.try_collect::<Vec<_>>().await?.concat();
+    propfind::parse(&body, &url).map_err(|reason| {
         failure(format!(
             "the WebDAV server sent an invalid listing of /{key}: {reason}; see the server's log"
         ))
@@ -331,7 +338,7 @@ fn describe(location: Key, file: &Resource) -> Result<ObjectMeta> {
 
 async fn next_chunk(mut response: Response) -> Result<Option<(Bytes, Response)>> {
     let Ok(chunk) = tokio::time::timeout(READ_TIMEOUT, response.chunk()).await else {
-        return Err(failure(format!("no data within {} s", READ_TIMEOUT.as_secs())));
+        return Err(silent(Silence::Data(READ_TIMEOUT)));
     };
     Step::current().advance();
     Ok(chunk.map_err(|error| connection_failure(&error))?.map(|chunk| (chunk, response)))
