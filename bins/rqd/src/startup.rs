@@ -94,8 +94,6 @@ pub(crate) fn run(invocation: &Invocation, mut config: Config) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads((cores + THREADS_BEYOND_CORES).max(THREADS_MIN))
         .thread_stack_size(rq_node::STACK_BYTES)
-        // Change streams must not take the threads of reads and backups, for which 512 is the default.
-        .max_blocking_threads(512 + rq_http::CHANGE_STREAMS_MAX)
         .enable_all()
         .build();
     let runtime = match runtime {

@@ -149,7 +149,8 @@ pub struct OwnFlags {
     #[arg(long, value_name = "size", default_value = "256MiB", value_parser = parse_size)]
     pub limit_result_bytes: u64,
     /// Maximum total size of all responses being built or sent. Further requests get 503 with Retry-After;
-    /// a completed write gets an error in place of its result. Open transactions and stored SQL may take half of it
+    /// a completed write gets an error in place of its result. Open transactions and stored SQL may take half of it.
+    /// Change streams have a budget of the same size
     #[arg(long, value_name = "size", default_value = "1GiB", value_parser = parse_size)]
     pub limit_all_results_bytes: u64,
     /// Timeout for a query, unless the request sets a shorter one. The statement then fails

@@ -10,6 +10,7 @@
 //!    node. `results` turns the outcome into a `respond::Reply`, and `long_read` does so for a read that needs a
 //!    thread. `error` turns failures into replies.
 //! 4. `respond` writes the headers; the connection sends one buffer, or a streamed response from `outgoing`.
+//!    `delivery` closes a client that does not take its response, when others need that memory.
 //!
 //! `handlers/hrana` passes the bodies of libSQL's remote protocol to `rq-hrana`.
 //! `observe/` serves `/status`, `/metrics` and `/debug/vars`; `console/` holds the web console. To add an endpoint: a
@@ -31,7 +32,6 @@ mod options;
 mod server;
 mod slot;
 
-pub use handlers::changes::CHANGE_STREAMS_MAX;
 pub use limits::Limits;
 pub use observe::process::{architecture, operating_system};
 pub use options::{Build, Cluster, Options, QueueOptions};

@@ -27,6 +27,7 @@ pub struct Limits {
     pub result_bytes_max: usize,
     /// Maximum total size of all responses being built or sent, excluding responses of up to 64 KiB. If exceeded: 503
     /// with `Retry-After`; a write that has already committed gets an error in place of its result.
+    /// The change streams have a budget of the same size, for which they wait.
     pub results_bytes_max: usize,
     /// Maximum number of requests in progress, excluding those whose body is still arriving. If exceeded: 503 with
     /// `Retry-After`. `/status` and `/readyz` have a separate limit of the same size.
@@ -47,6 +48,9 @@ pub struct Limits {
     /// 408 if the body has not arrived, 503 if the request is still running; a client that does not read its response
     /// is disconnected.
     pub request_time_max: Duration,
+    /// How long a client may read nothing of its response; not zero. After that time its connection is closed, if others
+    /// need the memory of that response.
+    pub stall_max: Duration,
     /// How long a change stream may be silent; not zero. On expiry a keep-alive message is sent, which lets both sides
     /// detect a lost connection.
     pub stream_pause_max: Duration,
@@ -59,6 +63,24 @@ impl Limits {
             return u16::MAX.into();
         }
         u16::try_from(self.bodies_bytes_max.div_ceil(256 << 20)).unwrap_or(u16::MAX).into()
+    }
+
+    /// The maximum total size of large headers, and of small bodies that are still arriving; 0 for no limit. These have a
+    /// budget of their own, so that a large body does not keep them out.
+    pub(crate) fn input_bytes_max(&self) -> usize {
+        match usize::try_from(self.bodies_bytes_max / 2) {
+            Ok(0) | Err(_) => 0,
+            Ok(share) => share.max(INPUT_BYTES_MIN).max(4 * self.head_bytes_max),
+        }
+    }
+
+    /// How many connections of HTTP/2 may stay open while they are idle: one for each 128 KiB of the limit for all
+    /// bodies.
+    pub(crate) fn idle_http2_max(&self) -> usize {
+        if self.bodies_bytes_max == 0 {
+            return u16::MAX.into();
+        }
+        u16::try_from(self.bodies_bytes_max.div_ceil(128 << 10)).unwrap_or(u16::MAX).into()
     }
 
     /// The maximum total size of the statements in the write queue.
@@ -94,14 +116,21 @@ impl Default for Limits {
             opening_time_max: Duration::from_secs(2),
             idle_time_max: Duration::from_secs(300),
             request_time_max: Duration::from_secs(600),
+            stall_max: Duration::from_secs(10),
             stream_pause_max: Duration::from_secs(10),
         }
     }
 }
 
-/// Bodies up to this size in bytes do not count against [`Limits::bodies_bytes_max`]: the connection limit bounds their
-/// sum.
+/// Bodies up to this size in bytes count against [`Limits::input_bytes_max`] instead of [`Limits::bodies_bytes_max`].
 pub(crate) const SMALL_BODY_BYTES: u64 = 64 << 10;
+
+/// Headers and bodies up to this size in bytes are not counted at all, so they are never refused for memory. The
+/// connection limit bounds their sum.
+pub(crate) const TINY_INPUT_BYTES: usize = 8 << 10;
+
+/// The minimum of [`Limits::input_bytes_max`].
+const INPUT_BYTES_MIN: usize = 16 << 20;
 
 /// The maximum size of a body that only names a node or an entry. Its JSON is decoded to a tree,
 /// which can be dozens of times as large.

@@ -140,7 +140,7 @@ pub use state_machine::backup::{
     Backup, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256,
 };
 pub use state_machine::cdc::{
-    Recorded, Start, Subscription,
+    Bookmark, Recorded, Start, Subscription,
     excerpt::{FetchOutcome, Wanted},
 };
 pub use state_machine::current_entry::RunningWrite;

@@ -2,10 +2,13 @@
 //!
 //! Small responses are not counted; the number of connections bounds them. Nothing here waits: a response that exceeds the
 //! limit is refused, because the memory may well be held for a slow client.
+//!
+//! The owner of a budget can declare memory *reclaimable* if its clients have stopped reading. Others may then use that
+//! memory at once. The budget records their demand, upon which the owner must close those clients.
 
 use std::sync::{
     Arc,
-    atomic::{AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
 /// Bytes up to which a response is not counted.
@@ -19,12 +22,21 @@ const STEP_BYTES: usize = 64 << 10;
 pub struct MemoryBudget {
     most: usize,
     taken: AtomicUsize,
+    /// The part of `taken` that the owner would free on demand.
+    reclaimable: AtomicUsize,
+    /// Whether anyone has needed more than the limit, since the owner last checked.
+    has_demand: AtomicBool,
 }
 
 impl MemoryBudget {
     /// A budget of `most` bytes; 0 means unlimited.
     pub fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { most, taken: AtomicUsize::new(0) })
+        Arc::new(Self {
+            most,
+            taken: AtomicUsize::new(0),
+            reclaimable: AtomicUsize::new(0),
+            has_demand: AtomicBool::new(false),
+        })
     }
 
     /// The size of the budget in bytes; [`usize::MAX`] if it is unlimited.
@@ -35,6 +47,30 @@ impl MemoryBudget {
     /// Bytes in use, not counting small responses.
     pub fn taken(&self) -> usize {
         self.taken.load(Ordering::Relaxed)
+    }
+
+    /// Whether any memory is left, for a user that learns its size only once it has taken the memory.
+    pub fn has_free_memory(&self) -> bool {
+        self.admits(self.taken().saturating_add(1))
+    }
+
+    /// Declares how many of the bytes in use the owner would free on demand.
+    pub fn set_reclaimable(&self, bytes: usize) {
+        self.reclaimable.store(bytes.min(self.most), Ordering::Relaxed);
+    }
+
+    /// Whether anyone has needed more than the limit since the last call.
+    pub fn take_demand(&self) -> bool {
+        self.has_demand.swap(false, Ordering::Relaxed)
+    }
+
+    /// Whether this many bytes may be in use. Records the demand if they exceed the limit.
+    fn admits(&self, total: usize) -> bool {
+        if total <= self.limit() {
+            return true;
+        }
+        self.has_demand.store(true, Ordering::Relaxed);
+        total - self.most <= self.reclaimable.load(Ordering::Relaxed)
     }
 }
 
@@ -53,12 +89,18 @@ impl Share {
 
     /// Grows the reservation to `bytes`, unless that would exceed the limit.
     pub fn hold(&mut self, bytes: usize) -> bool {
-        if bytes <= self.bytes.max(SMALL_RESPONSE_BYTES) {
+        bytes <= self.bytes.max(SMALL_RESPONSE_BYTES)
+            || self.hold_exactly(bytes.next_multiple_of(STEP_BYTES))
+    }
+
+    /// Like [`Self::hold`], but counts every byte, however few they are.
+    pub fn hold_exactly(&mut self, bytes: usize) -> bool {
+        if bytes <= self.bytes {
             return true;
         }
-        let more = bytes.next_multiple_of(STEP_BYTES) - self.bytes;
+        let more = bytes - self.bytes;
         let before = self.room.taken.fetch_add(more, Ordering::Relaxed);
-        if self.room.most != 0 && before.saturating_add(more) > self.room.most {
+        if !self.room.admits(before.saturating_add(more)) {
             self.room.taken.fetch_sub(more, Ordering::Relaxed);
             return false;
         }

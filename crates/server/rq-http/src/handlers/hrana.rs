@@ -9,7 +9,9 @@ use rq_node::{BeginOption, Caller, Level, Node, SessionRights, SessionState};
 use rq_security::{Access, Credentials, Permission};
 
 use crate::server::{
-    authorize, error,
+    authorize,
+    delivery::Budget,
+    error,
     outgoing::Parts,
     respond::{Reply, StreamedBody},
     routes::{self, TEXT},
@@ -250,7 +252,7 @@ fn reply(form: Form, body: Body) -> Reply {
     match body {
         Body::Whole(body) => Reply { body, ..reply },
         Body::Streamed(chunks) => {
-            let (parts, stream) = Parts::new(None);
+            let (parts, stream) = Parts::new(Budget::Results, None);
             tokio::spawn(send(chunks, parts));
             Reply { streamed: Some(StreamedBody::new(stream)), ..reply }
         }

@@ -24,6 +24,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use crate::{
     handlers::results::{self, ExecutionSummary, counted_body},
     server::{
+        delivery::Budget,
         error,
         outgoing::{BodyStream, Parts},
         respond::{Reply, StreamedBody, X_RQ_ERROR},
@@ -95,7 +96,7 @@ pub(super) async fn reply(
     if let Some(export) = &export {
         results.allow_further(export.part_bytes_max);
     }
-    let (parts, stream) = Parts::new(Some(read.cancel_on_drop()));
+    let (parts, stream) = Parts::new(Budget::Results, Some(read.cancel_on_drop()));
     let (sender, progress) = oneshot::channel();
     let (began, raft_index) = (call.began, done.index.filter(|_| call.params.raft_index));
     let sender = Sender { results, parts, progress: Some(sender), export };

@@ -16,6 +16,11 @@ use crate::server::{activity::ConnectionMonitor, connection, service::Service};
 /// The length of the kernel's queue of connections that are not accepted yet. Further clients wait or are refused.
 pub(super) const BACKLOG: i32 = 4096;
 
+/// How many unsent bytes the kernel takes for one client. Its default of several megabytes would count against a
+/// container's memory, and would hide a slow client's progress from `delivery`.
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES_MAX: u32 = 128 << 10;
+
 /// How long accepting pauses after an error that is not specific to one connection.
 const ERROR_PAUSE: Duration = Duration::from_millis(100);
 
@@ -79,6 +84,9 @@ impl Acceptor {
         self.service.metrics.connections.increment();
         // Responses are written whole, so waiting for more data would only delay them. A failure is harmless.
         drop(socket.set_nodelay(true));
+        #[cfg(target_os = "linux")]
+        drop(socket2::SockRef::from(&socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX));
+
         let (limit, is_tls) =
             (self.service.limits().connections_max, self.service.options.tls.is_some());
         if !self.reserve_spare() {

@@ -23,7 +23,7 @@ use tokio::sync::Notify;
 use crate::limits::{HALF_CLOSED_GRACE, LINGER_TIME, Limits};
 
 /// How often connections are checked: the resolution of all timeouts.
-const TICK: Duration = Duration::from_millis(100);
+pub(crate) const TICK: Duration = Duration::from_millis(100);
 
 /// What a connection is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub(crate) enum Phase {
     Reply = 3,
     /// HTTP/2 with open streams; each has its own timer.
     Streams = 4,
-    /// The rest of a refused request is read and discarded.
+    /// The connection is closing: the rest of a refused request is discarded, or HTTP/2 awaits the client's consent.
     Linger = 5,
     /// The handler copies the database, which has no timeout.
     Long = 6,
@@ -74,6 +74,10 @@ pub(crate) struct Activity {
     pub(crate) has_input_ended: Arc<AtomicBool>,
     streams: AtomicU32,
     has_unread_input: AtomicBool,
+    /// Whether the connection has buffers that it could free while it is idle.
+    has_buffers: AtomicBool,
+    /// Whether output has been written since the last complete flush.
+    has_unsent_output: AtomicBool,
     waker: AtomicWaker,
 }
 
@@ -164,6 +168,49 @@ impl Activity {
         self.since.store(now, Ordering::Relaxed);
     }
 
+    /// Records that a streamed body follows a response. Over HTTP/2, its stream stays open meanwhile.
+    pub(crate) fn body_started(&self) {
+        if self.phase() == Phase::Streams {
+            self.streams.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Records that the HTTP library has taken all of a streamed body, or has dropped it.
+    pub(crate) fn body_ended(&self, now: u32) {
+        match self.phase() {
+            Phase::Streams => self.stream_ended(now),
+            Phase::Stream => self.enter(Phase::Reply, now),
+            _ => {}
+        }
+    }
+
+    /// Records whether the connection has buffers. If it has, it is woken once it [is idle](Self::is_idle).
+    pub(crate) fn set_has_buffers(&self, has_buffers: bool) {
+        self.has_buffers.store(has_buffers, Ordering::Relaxed);
+    }
+
+    /// Records whether the HTTP library or TLS may hold output that the socket has not taken.
+    pub(crate) fn set_has_unsent_output(&self, has_unsent_output: bool) {
+        self.has_unsent_output.store(has_unsent_output, Ordering::Relaxed);
+    }
+
+    /// Whether no request has begun for more than a tick since the last response, or since the last stream of HTTP/2.
+    pub(crate) fn is_idle(&self, now: u32) -> bool {
+        let has_no_request = match self.phase() {
+            Phase::Head => self.head_since.load(Ordering::Relaxed) == 0,
+            Phase::Streams => self.streams.load(Ordering::Relaxed) == 0,
+            _ => false,
+        };
+        has_no_request
+            && !self.has_unsent_output.load(Ordering::Relaxed)
+            && now.saturating_sub(self.since.load(Ordering::Relaxed)) > 1
+    }
+
+    /// Drops the connection, whatever it is doing.
+    pub(crate) fn close(&self) {
+        self.decide(Verdict::Close);
+    }
+
     fn decide(&self, verdict: Verdict) {
         if self.verdict() == Verdict::Live || verdict == Verdict::Close {
             self.verdict.store(verdict as u8, Ordering::Release);
@@ -177,6 +224,10 @@ impl Activity {
     }
 
     fn check_timeouts(&self, now: u32, limits: &TickLimits) {
+        if self.has_buffers.load(Ordering::Relaxed) && self.is_idle(now) {
+            self.waker.wake();
+        }
+
         let age = now.saturating_sub(self.since.load(Ordering::Relaxed));
         match self.phase() {
             Phase::Head => {

@@ -3,23 +3,24 @@
 use std::{
     future::poll_fn,
     pin::Pin,
-    sync::atomic::{AtomicUsize, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     task::Poll,
     time::Duration,
 };
 
-use bytes::{Buf as _, Bytes};
+use bytes::Bytes;
 use http_body_util::{Either, Full};
 use hyper::body::{Body as _, Frame, Incoming};
+use rq_api::results::Share;
 use tokio::time::timeout;
 
 use crate::{
-    limits::{LINGER_TIME, SMALL_BODY_BYTES},
+    limits::{LINGER_TIME, SMALL_BODY_BYTES, TINY_INPUT_BYTES},
     server::{activity::Activity, service::Service},
 };
-
-/// The most memory that is preallocated based on `Content-Length`.
-const CAPACITY_AHEAD_BYTES: u64 = 1 << 20;
 
 /// The body of a request being received. Tracks its end itself, because the HTTP library does not report it for a
 /// chunked body that has been read.
@@ -111,14 +112,31 @@ pub(crate) async fn read<'a>(
         take_share(&mut share, service, first.len() as u64)?;
         return within(first.len() as u64, limit).map(|()| Body { bytes: first, share });
     }
-    let announced = inbound.incoming.size_hint().lower().min(CAPACITY_AHEAD_BYTES);
-    let mut bytes = Vec::with_capacity(first.len() + usize::try_from(announced).unwrap_or(0));
+
+    // Memory is taken only as the bytes arrive, since a client may announce much and send nothing.
+    let announced =
+        inbound.incoming.size_hint().exact().and_then(|rest| usize::try_from(rest).ok());
+    let announced = announced.map_or(usize::MAX, |rest| rest.saturating_add(first.len()));
+    let mut small_share = Share::new(Arc::clone(&service.input_memory));
+    let mut bytes = Vec::new();
     let mut chunk = Some(first);
     while let Some(data) = chunk {
-        let length = (bytes.len() + data.remaining()) as u64;
-        within(length, limit)?;
-        take_share(&mut share, service, length)?;
+        let length = bytes.len() + data.len();
+        within(length as u64, limit)?;
+        take_share(&mut share, service, length as u64)?;
+        if share.is_some() {
+            small_share.set(0);
+        } else if length > TINY_INPUT_BYTES && !small_share.hold_exactly(length) {
+            return Err(BodyError::Overloaded);
+        }
+
+        if length > bytes.capacity() {
+            bytes.reserve_exact((2 * length).min(announced).max(length) - bytes.len());
+        }
         bytes.extend_from_slice(&data);
+
+        // The chunk would keep a buffer of the connection while the next one is awaited.
+        drop(data);
         chunk = next(inbound, activity, pause_max).await?;
     }
     Ok(Body { bytes: bytes.into(), share })

@@ -1,19 +1,23 @@
 //! Serves one connection from its first byte to its last: TLS or not, HTTP/1 or HTTP/2.
+//!
+//! The HTTP library keeps its buffers for as long as it serves a connection. So it gets a connection of HTTP/1 only
+//! when a request begins, and returns it once it is idle. An idle connection then holds little more than its socket.
 
 use std::{
     future::{Future as _, poll_fn},
     io,
-    pin::pin,
+    pin::{Pin, pin},
     sync::Arc,
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
     time::Duration,
 };
 
-use hyper::service::service_fn;
-use hyper_util::{
-    rt::{TokioExecutor, TokioIo, TokioTimer},
-    server::conn::auto,
+use hyper::{
+    server::conn::{http1, http2},
+    service::service_fn,
 };
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use rq_api::results::Share;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
     net::TcpStream,
@@ -27,7 +31,7 @@ use crate::{
         exchange::{self, ConnectionContext},
         self_wakes,
         service::Service,
-        stream::ClientSocket,
+        stream::{ClientSocket, InputBuffer},
         target::QueryStash,
     },
 };
@@ -40,6 +44,14 @@ const HTTP_ON_TLS: &[u8] =
 const TOO_MANY: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain; charset=utf-8\r\n\
     X-Content-Type-Options: nosniff\r\nX-Rq-Error: overloaded; outcome=not-done\r\nRetry-After: 1\r\n\
     Content-Length: 47\r\nConnection: close\r\n\r\ntoo many connections are open; try again later\n";
+
+/// The response when the headers of a request do not fit into their budget.
+const TOO_MANY_HEADERS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain; charset=utf-8\r\n\
+    X-Content-Type-Options: nosniff\r\nX-Rq-Error: overloaded; outcome=not-done\r\nRetry-After: 1\r\n\
+    Content-Length: 63\r\nConnection: close\r\n\r\ntoo much memory is in use for request headers; try again later\n";
+
+/// The first bytes of a connection of HTTP/2.
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// Responds that there are too many connections, unless that would need a TLS handshake. Takes at most [`LINGER_TIME`].
 pub(crate) async fn refuse(mut socket: TcpStream, is_tls: bool, tracked: TrackedConnection) {
@@ -60,43 +72,56 @@ pub(crate) fn refuse_now(socket: TcpStream, is_tls: bool) {
 }
 
 /// Serves a connection to its end.
-pub(crate) async fn serve(socket: TcpStream, service: Arc<Service>, tracked: TrackedConnection) {
-    let limits = service.limits();
+pub(crate) async fn serve(
+    mut socket: TcpStream,
+    service: Arc<Service>,
+    tracked: TrackedConnection,
+) {
+    // The futures are boxed, so that a connection holds only the one that it is running.
     let result = match service.tls_config() {
-        None => http(socket, &service, &tracked).await,
-        Some(config) => match handshake(socket, TlsAcceptor::from(config), limits).await {
-            Ok(Some(stream)) => http(stream, &service, &tracked).await,
-            Ok(None) => Ok(()),
-            Err(error) => Err(error.into()),
-        },
+        None => Box::pin(http(&mut socket, &service, &tracked)).await,
+        Some(config) => {
+            let handshake = handshake(&mut socket, TlsAcceptor::from(config), service.limits());
+            match Box::pin(handshake).await {
+                Ok(Some(stream)) => Box::pin(http(stream, &service, &tracked)).await,
+                Ok(None) => Ok(()),
+                Err(error) => Err(error.into()),
+            }
+        }
     };
     if let Err(error) = result {
         // Nearly always caused by the client, so it is logged at debug level only.
         tracing::debug!("connection ended: {error}");
     }
+
+    // HTTP/1.0 would take an orderly close for the end of the response. A reset also frees the kernel's buffer.
+    let activity = tracked.activity();
+    if activity.verdict() == Verdict::Close && activity.phase() == Phase::Stream {
+        drop(socket.set_zero_linger());
+    }
 }
 
 /// Does the TLS handshake. If the client speaks plain HTTP, sends it an error and returns `None`.
-async fn handshake(
-    mut socket: TcpStream,
+async fn handshake<'a>(
+    socket: &'a mut TcpStream,
     acceptor: TlsAcceptor,
     limits: &Limits,
-) -> io::Result<Option<TlsStream<TcpStream>>> {
+) -> io::Result<Option<Box<TlsStream<&'a mut TcpStream>>>> {
     let limit = if limits.head_time_max.is_zero() { Duration::MAX } else { limits.head_time_max };
     let handshake = async move {
         let mut first = [0];
         // A TLS record begins with a small number, an HTTP method with a letter.
         if socket.peek(&mut first).await? == 1 && first[0].is_ascii_alphabetic() {
-            send_and_close(&mut socket, HTTP_ON_TLS).await;
+            send_and_close(socket, HTTP_ON_TLS).await;
             return Ok(None);
         }
-        acceptor.accept(socket).await.map(Some)
+        acceptor.accept(socket).await.map(|stream| Some(Box::new(stream)))
     };
     tokio::time::timeout(limit, handshake).await?
 }
 
 /// Sends a few bytes, and closes so that the client can still read them.
-async fn send_and_close(socket: &mut TcpStream, bytes: &[u8]) {
+async fn send_and_close(socket: &mut (impl AsyncRead + AsyncWrite + Unpin), bytes: &[u8]) {
     let sending = async {
         socket.write_all(bytes).await?;
         socket.shutdown().await?;
@@ -116,54 +141,169 @@ async fn http<S>(
     tracked: &TrackedConnection,
 ) -> Result<(), BoxError>
 where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    S: AsyncRead + AsyncWrite + Unpin,
 {
-    let (activity, monitor) = (tracked.activity(), tracked.monitor());
-    let stash = Arc::new(QueryStash::default());
     let link = Arc::new(ConnectionContext {
         service: Arc::clone(service),
-        activity: Arc::clone(activity),
-        monitor: Arc::clone(monitor),
-        stash: Arc::clone(&stash),
+        activity: Arc::clone(tracked.activity()),
+        monitor: Arc::clone(tracked.monitor()),
+        stash: Arc::new(QueryStash::default()),
     });
-    let head_bytes_max = head_bytes_max(service.limits());
-    let stream =
-        ClientSocket::new(stream, Arc::clone(activity), Arc::clone(monitor), stash, head_bytes_max);
-    let builder = protocols(service.limits());
-    let respond = service_fn(move |request| exchange::run(Arc::clone(&link), request));
-    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), respond));
-    let mut is_closing = false;
-    let serving = poll_fn(|context: &mut Context<'_>| {
-        activity.register(context.waker());
-        if activity.verdict() == Verdict::Close {
+    let head_share = Share::new(Arc::clone(&service.input_memory));
+    let socket = ClientSocket::new(
+        stream,
+        Arc::clone(&link.activity),
+        Arc::clone(&link.monitor),
+        Arc::clone(&link.stash),
+        head_bytes_max(service.limits()),
+        InputBuffer::new(Arc::clone(&service.large_buffers), head_share),
+    );
+
+    // The monitor enforces all timeouts, and wakes this task with its verdict.
+    let mut serving = pin!(serve_requests(socket, &link));
+    let watched = poll_fn(|context: &mut Context<'_>| {
+        link.activity.register(context.waker());
+        if link.activity.verdict() == Verdict::Close {
             return Poll::Ready(Ok(()));
         }
-        let should_close = match monitor.stage() {
-            ShutdownStage::Serving => false,
-            // HTTP/1 can announce it only in a response; a request sent while the connection closes is lost.
-            ShutdownStage::Draining => activity.phase() == Phase::Streams,
-            ShutdownStage::Closing => true,
-        };
-        if should_close && !is_closing {
-            is_closing = true;
-            connection.as_mut().graceful_shutdown();
-        }
-        connection.as_mut().poll(context)
+        serving.as_mut().poll(context)
     });
-    self_wakes::absorb(pin!(serving)).await
+    self_wakes::absorb(pin!(watched)).await
 }
 
-/// Configures HTTP/1 and HTTP/2. The connection monitor enforces the timeouts.
-fn protocols(limits: &Limits) -> auto::Builder<TokioExecutor> {
-    let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().max_buf_size(head_bytes_max(limits)).title_case_headers(true);
-    builder
-        .http2()
+/// Serves the requests of a connection, in the protocol that its first bytes show.
+async fn serve_requests<S>(
+    mut socket: ClientSocket<S>,
+    link: &Arc<ConnectionContext>,
+) -> Result<(), BoxError>
+where
+    S: AsyncRead + AsyncWrite + Unpin,
+{
+    let is_undecided =
+        |input: &[u8]| input.len() < HTTP2_PREFACE.len() && HTTP2_PREFACE.starts_with(input);
+    let mut received = wait_for_input(&mut socket, link, is_undecided).await;
+    if socket.read_ahead().starts_with(HTTP2_PREFACE) {
+        return Box::pin(serve_http2(socket, link)).await;
+    }
+
+    loop {
+        if socket.has_refused_headers() {
+            link.activity.refuse();
+            Box::pin(send_and_close(&mut socket, TOO_MANY_HEADERS)).await;
+        }
+        received?;
+
+        let (returned, pause) = Box::pin(serve_http1(socket, link)).await;
+        socket = returned;
+        received = match pause {
+            Ok(Pause::Idle) => wait_for_input(&mut socket, link, <[u8]>::is_empty).await,
+            Ok(Pause::Closed) => return Ok(()),
+            Err(error) => Err(error.into()),
+        };
+    }
+}
+
+/// Reads ahead for as long as `needs_more` says, unless the input ends or the server closes its connections.
+async fn wait_for_input<S: AsyncRead + Unpin>(
+    socket: &mut ClientSocket<S>,
+    link: &ConnectionContext,
+    needs_more: impl Fn(&[u8]) -> bool,
+) -> Result<(), BoxError> {
+    poll_fn(|context| {
+        while needs_more(socket.read_ahead()) && link.monitor.stage() != ShutdownStage::Closing {
+            if !ready!(socket.poll_read_ahead(context))? {
+                break;
+            }
+        }
+        Poll::Ready(Ok(()))
+    })
+    .await
+}
+
+/// Why the HTTP library has returned a connection.
+enum Pause {
+    /// The client has taken all responses, and has sent no further request for now.
+    Idle,
+    /// The connection has ended.
+    Closed,
+}
+
+/// Serves requests of HTTP/1 until the connection is idle or has ended, and then frees its buffers.
+async fn serve_http1<S>(
+    socket: ClientSocket<S>,
+    link: &Arc<ConnectionContext>,
+) -> (ClientSocket<S>, hyper::Result<Pause>)
+where
+    S: AsyncRead + AsyncWrite + Unpin,
+{
+    let respond = service_fn(|request| exchange::run(Arc::clone(link), request));
+    let mut connection = http1::Builder::new()
+        .max_buf_size(head_bytes_max(link.service.limits()))
+        .title_case_headers(true)
+        .serve_connection(TokioIo::new(socket), respond);
+
+    link.activity.set_has_buffers(true);
+    let mut is_closing = false;
+    let pause = poll_fn(|context| {
+        // Before this stage, HTTP/1 announces the close in a response: a request that is sent meanwhile would be lost.
+        if link.monitor.stage() == ShutdownStage::Closing && !is_closing {
+            is_closing = true;
+            Pin::new(&mut connection).graceful_shutdown();
+        }
+        match Pin::new(&mut connection).poll(context) {
+            Poll::Ready(result) => Poll::Ready(result.map(|()| Pause::Closed)),
+            Poll::Pending if !is_closing && link.activity.is_idle(link.monitor.now()) => {
+                Poll::Ready(Ok(Pause::Idle))
+            }
+            Poll::Pending => Poll::Pending,
+        }
+    })
+    .await;
+    link.activity.set_has_buffers(false);
+
+    let parts = connection.into_parts();
+    let mut socket = parts.io.into_inner();
+    socket.release_buffer(&parts.read_buf);
+    (socket, pause)
+}
+
+/// Serves a connection of HTTP/2 to its end.
+async fn serve_http2<S>(
+    mut socket: ClientSocket<S>,
+    link: &Arc<ConnectionContext>,
+) -> Result<(), BoxError>
+where
+    S: AsyncRead + AsyncWrite + Unpin,
+{
+    socket.use_http2();
+    let respond = service_fn(|request| exchange::run(Arc::clone(link), request));
+    let head_bytes_max = u32::try_from(head_bytes_max(link.service.limits())).unwrap_or(u32::MAX);
+    let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .keep_alive_interval(HTTP2_PING_INTERVAL)
         .max_concurrent_streams(HTTP2_STREAMS)
-        .max_header_list_size(u32::try_from(head_bytes_max(limits)).unwrap_or(u32::MAX));
-    builder
+        .max_header_list_size(head_bytes_max)
+        .serve_connection(TokioIo::new(socket), respond);
+
+    // HTTP/2 cannot give up its buffers, so only a limited number of its connections may be idle.
+    let idle_permit = link.service.idle_http2.try_acquire().ok();
+    link.activity.set_has_buffers(idle_permit.is_none());
+
+    let mut connection = pin!(connection);
+    let mut is_closing = false;
+    poll_fn(|context| {
+        let is_surplus = idle_permit.is_none() && link.activity.is_idle(link.monitor.now());
+        if is_surplus {
+            // A client that does not respond to the announcement is dropped after this phase.
+            link.activity.enter(Phase::Linger, link.monitor.now());
+        }
+        if (is_surplus || link.monitor.stage() >= ShutdownStage::Draining) && !is_closing {
+            is_closing = true;
+            connection.as_mut().graceful_shutdown();
+        }
+        connection.as_mut().poll(context).map_err(Into::into)
+    })
+    .await
 }
 
 fn head_bytes_max(limits: &Limits) -> usize {

@@ -10,6 +10,7 @@ use crate::handlers::hrana;
 use crate::server::{
     activity::{Activity, ConnectionMonitor, Phase, ShutdownStage, Verdict},
     body::RequestBody,
+    delivery::Budget,
     error,
     outgoing::ResponseBody,
     relay,
@@ -105,12 +106,9 @@ async fn run_http1(link: &ConnectionContext, request: Request<Incoming>) -> Outc
         reply.close = true;
     }
     reply.close |= is_draining;
-    let is_streamed = reply.streamed.is_some();
+    let response = respond(link, reply);
+    let is_streamed = matches!(response.body(), ResponseBody::Stream(_));
     activity.enter(if is_streamed { Phase::Stream } else { Phase::Reply }, monitor.now());
-    let mut response = service.common_headers.build_response(reply);
-    if let ResponseBody::Stream(stream) = response.body_mut() {
-        stream.set_connection(activity, monitor);
-    }
     Ok(response)
 }
 
@@ -141,7 +139,23 @@ async fn run_http2(
         tokio::spawn(body.discard());
     }
     // HTTP/2 has no `Connection` header.
-    Ok(service.common_headers.build_response(Reply { close: false, ..reply }))
+    Ok(respond(link, Reply { close: false, ..reply }))
+}
+
+/// Builds the response, and has its client watched if it holds memory of a budget.
+fn respond(link: &ConnectionContext, reply: Reply) -> Response<ResponseBody> {
+    let mut response = link.service.common_headers.build_response(reply);
+    let ResponseBody::Stream(stream) = response.body_mut() else { return response };
+
+    stream.set_connection(&link.activity, &link.monitor);
+    if let Some(delivery) = &stream.delivery {
+        let deliveries = match delivery.budget {
+            Budget::Results => &link.service.result_deliveries,
+            Budget::Changes => &link.service.change_deliveries,
+        };
+        deliveries.add(delivery, &link.activity);
+    }
+    response
 }
 
 /// Whether the duration of a request depends on the size of the database.

@@ -6,6 +6,7 @@ pub(crate) mod attribution;
 pub(crate) mod authorize;
 pub(crate) mod body;
 pub(crate) mod connection;
+pub(crate) mod delivery;
 pub(crate) mod error;
 pub(crate) mod exchange;
 mod failed_logins;
@@ -42,11 +43,15 @@ use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 use self::{
     accept::{BACKLOG, accept},
     activity::{ConnectionMonitor, ShutdownStage},
+    delivery::Deliveries,
     respond::CommonHeaders,
     service::Service,
 };
 use crate::{
-    handlers::queue::{Queue, Worker},
+    handlers::{
+        changes::{CHANGE_STREAMS_MAX, batches::Batches},
+        queue::{Queue, Worker},
+    },
     observe::{collect::collect, debug, metrics::Metrics, status, traffic::Traffic},
     options::Options,
     slot::NodeSlot,
@@ -93,6 +98,7 @@ pub struct Server {
     stop_accepting: watch::Sender<bool>,
     accept_task: JoinHandle<()>,
     monitor_task: JoinHandle<()>,
+    delivery_task: JoinHandle<()>,
     queue_task: JoinHandle<()>,
     probe_task: JoinHandle<()>,
 }
@@ -131,7 +137,15 @@ impl Bound {
             Arc::clone(&metrics),
         );
         let response_memory = MemoryBudget::new(options.limits.results_bytes_max);
+        let change_memory = MemoryBudget::new(options.limits.results_bytes_max);
+        let stall_max = options.limits.stall_max;
         let service = Arc::new(Service {
+            result_deliveries: Deliveries::new(Arc::clone(&response_memory), stall_max),
+            change_deliveries: Deliveries::new(Arc::clone(&change_memory), stall_max),
+            change_batches: Arc::new(Batches::new(change_memory)),
+            input_memory: MemoryBudget::new(options.limits.input_bytes_max()),
+            idle_http2: tokio::sync::Semaphore::new(options.limits.idle_http2_max()),
+            large_buffers: Arc::new(tokio::sync::Semaphore::new(stream::LARGE_BUFFERS_MAX)),
             failed_logins: std::sync::Mutex::default(),
             decoders: tokio::sync::Semaphore::new(options.limits.decoders_max()),
             options,
@@ -146,7 +160,7 @@ impl Bound {
             started_at,
             started: Instant::now(),
             requests: AtomicUsize::new(0),
-            followers: Arc::new(tokio::sync::Semaphore::new(crate::CHANGE_STREAMS_MAX)),
+            followers: Arc::new(tokio::sync::Semaphore::new(CHANGE_STREAMS_MAX)),
             health_requests: AtomicUsize::new(0),
             last_backup_ms: AtomicI64::new(0),
             streams_unread: AtomicUsize::new(0),
@@ -164,11 +178,29 @@ impl Bound {
                 stopped,
             )),
             monitor_task: tokio::spawn(Arc::clone(&monitor).run()),
+            delivery_task: tokio::spawn(close_stalled_clients(Arc::clone(&service))),
             queue_task: tokio::spawn(Worker::run(worker)),
             probe_task: tokio::spawn(share_status_and_probe(Arc::clone(&service))),
             service,
             monitor,
             stop_accepting,
+        }
+    }
+}
+
+/// Closes the clients that have stopped reading, whenever others need their memory.
+async fn close_stalled_clients(service: Arc<Service>) {
+    loop {
+        tokio::time::sleep(activity::TICK).await;
+        let now = Instant::now();
+        let closed = service.result_deliveries.check(now) + service.change_deliveries.check(now);
+        if closed > 0 {
+            tracing::warn!(
+                component = "http",
+                "closed {closed} of the connections whose clients have read nothing for {}, because others \
+                 need the memory of their responses (-limit-all-results-bytes)",
+                GoDuration::from(service.limits().stall_max)
+            );
         }
     }
 }
@@ -225,7 +257,14 @@ impl Server {
         self.monitor.advance(ShutdownStage::Draining);
         self.service.queue.drain();
         let Self {
-            service, monitor, accept_task, monitor_task, mut queue_task, probe_task, ..
+            service,
+            monitor,
+            accept_task,
+            monitor_task,
+            delivery_task,
+            mut queue_task,
+            probe_task,
+            ..
         } = self;
         probe_task.abort();
         let graceful = async {
@@ -250,6 +289,7 @@ impl Server {
             drop(tokio::time::timeout(CLOSE_TIMEOUT, monitor.all_closed()).await);
         }
         monitor_task.abort();
+        delivery_task.abort();
         if let Some(hrana) = service.hrana.get() {
             hrana.close();
         }

@@ -5,7 +5,8 @@
 //! last, its connection is closed and the thread ends. An aborted response lacks the terminator that HTTP requires, so
 //! no client mistakes it for a complete one.
 //!
-//! [`Parts`] is for producers that must not wait for the client, or only briefly; they limit buffered memory themselves.
+//! [`Parts`] is for producers that must not wait for the client, or only briefly; their bytes count against a
+//! budget, which `delivery` defends against clients that do not read.
 
 use std::{
     io::{self, Write},
@@ -28,7 +29,10 @@ use tokio::{
     },
 };
 
-use crate::server::activity::{Activity, ConnectionMonitor, Phase};
+use crate::server::{
+    activity::{Activity, ConnectionMonitor},
+    delivery::{Budget, Delivery, FRAME_BYTES},
+};
 
 /// The size of a chunk.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -55,8 +59,10 @@ pub(crate) struct BodyStream {
     /// The length of the body in bytes, if known.
     length: Option<u64>,
     has_ended: bool,
-    /// The connection that writes the body; HTTP/2 has none.
+    /// The connection that writes the body.
     connection: Option<(Arc<Activity>, Arc<ConnectionMonitor>)>,
+    /// The client's progress, if the body counts against a budget.
+    pub(crate) delivery: Option<Arc<Delivery>>,
     /// Cancels the work on the body if the client disconnects.
     _cancel: Option<CancelOnDrop>,
 }
@@ -80,15 +86,40 @@ pub(crate) struct StreamWriter {
 
 /// Sends a response in parts, however slowly the client takes them.
 #[derive(Debug)]
-pub(crate) struct Parts(mpsc::Sender<Chunk>);
+pub(crate) struct Parts {
+    chunks: mpsc::Sender<Chunk>,
+    delivery: Arc<Delivery>,
+}
+
+impl ResponseBody {
+    /// A complete body. A large one holds memory of the budget for results, so it is sent in frames.
+    pub(crate) fn whole(body: Bytes) -> Self {
+        if body.len() <= FRAME_BYTES {
+            return Self::Whole(body.into());
+        }
+        let (parts, mut stream) = Parts::new(Budget::Results, None);
+        stream.length = Some(body.len() as u64);
+        if parts.send(body).is_ok() {
+            parts.end(HeaderMap::new());
+        }
+        Self::Stream(stream)
+    }
+}
 
 impl Parts {
     /// Creates the sender and the body that it feeds.
-    pub(crate) fn new(cancel: Option<CancelOnDrop>) -> (Self, BodyStream) {
+    pub(crate) fn new(budget: Budget, cancel: Option<CancelOnDrop>) -> (Self, BodyStream) {
         let (sender, chunks) = mpsc::channel(Semaphore::MAX_PERMITS);
-        let (length, connection) = (None, None);
-        let stream = BodyStream { chunks, length, has_ended: false, connection, _cancel: cancel };
-        (Self(sender), stream)
+        let delivery = Delivery::new(budget);
+        let stream = BodyStream {
+            chunks,
+            length: None,
+            has_ended: false,
+            connection: None,
+            delivery: Some(Arc::clone(&delivery)),
+            _cancel: cancel,
+        };
+        (Self { chunks: sender, delivery }, stream)
     }
 
     /// Sends a part.
@@ -96,19 +127,31 @@ impl Parts {
     /// # Errors
     /// The client hung up.
     pub(crate) fn send(&self, data: Bytes) -> io::Result<()> {
-        self.0.try_send(Chunk::Data(data)).map_err(|_| hung_up())
+        for frame in self.delivery.frames(data) {
+            self.chunks.try_send(Chunk::Data(frame)).map_err(|_| hung_up())?;
+        }
+        Ok(())
     }
 
-    /// Blocks for at most `timeout`, until only a few parts are left for the client or the client
-    /// has hung up. Returns `false` at the timeout.
+    /// Waits until only a few frames are left for the client, or the client has hung up.
+    pub(crate) async fn taken(&self) {
+        drop(self.chunks.reserve_many(self.chunks.max_capacity() - CHUNKS_BUFFERED).await);
+    }
+
+    /// Like [`Self::taken`], but blocks, and for at most `timeout`. Returns `false` at the timeout.
     pub(crate) fn wait_until_taken(&self, timeout: Duration) -> bool {
-        let free_slots = self.0.reserve_many(self.0.max_capacity() - CHUNKS_BUFFERED);
-        Handle::current().block_on(tokio::time::timeout(timeout, free_slots)).is_ok()
+        Handle::current().block_on(tokio::time::timeout(timeout, self.taken())).is_ok()
+    }
+
+    /// Waits until the client has hung up, and returns that as an error.
+    pub(crate) async fn hung_up(&self) -> io::Error {
+        self.chunks.closed().await;
+        hung_up()
     }
 
     /// Ends the response. If this is not called, the response is aborted.
     pub(crate) fn end(self, trailers: HeaderMap) {
-        drop(self.0.try_send(Chunk::End(trailers)));
+        drop(self.chunks.try_send(Chunk::End(trailers)));
     }
 }
 
@@ -136,7 +179,7 @@ pub(crate) fn start(
             Err(error) => tracing::warn!(component = "http", "a {what} was aborted: {error}"),
         }
     });
-    BodyStream { chunks, length, has_ended: false, connection: None, _cancel: None }
+    BodyStream { chunks, length, has_ended: false, connection: None, delivery: None, _cancel: None }
 }
 
 impl StreamWriter {
@@ -196,6 +239,7 @@ impl BodyStream {
         activity: &Arc<Activity>,
         monitor: &Arc<ConnectionMonitor>,
     ) {
+        activity.body_started();
         self.connection = Some((Arc::clone(activity), Arc::clone(monitor)));
     }
 }
@@ -203,7 +247,7 @@ impl BodyStream {
 impl Drop for BodyStream {
     fn drop(&mut self) {
         if let Some((activity, monitor)) = &self.connection {
-            activity.enter(Phase::Reply, monitor.now());
+            activity.body_ended(monitor.now());
         }
     }
 }

@@ -295,7 +295,7 @@ impl CommonHeaders {
             headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         let body = match reply.streamed {
-            None => ResponseBody::Whole(reply.body.into()),
+            None => ResponseBody::whole(reply.body),
             Some(streamed) => ResponseBody::Stream(streamed.head(&mut headers)),
         };
         let mut response = Response::new(body);

@@ -39,8 +39,12 @@ use tokio_rustls::rustls::ServerConfig;
 use crate::{
     console,
     handlers::{
-        archived, backup, changes, enqueue, foreign_keys, forget, history, hold, hrana, leader,
-        licenses, load, membership, mount, nodes, openapi, queue::Queue, quorum::QuorumProbe,
+        archived, backup,
+        changes::{self, batches::Batches},
+        enqueue, foreign_keys, forget, history, hold, hrana, leader, licenses, load, membership,
+        mount, nodes, openapi,
+        queue::Queue,
+        quorum::QuorumProbe,
         ready, recover, remove, request, running, shrink, snapshot, sql, transactions, vote,
     },
     limits::{CONTROL_BODY_BYTES, Limits},
@@ -51,6 +55,7 @@ use crate::{
         attribution,
         authorize::{self, Refusal},
         body::{self, BodyError, BodyReservation, RequestBody},
+        delivery::Deliveries,
         error,
         failed_logins::FailedLogins,
         host, origin,
@@ -94,6 +99,10 @@ pub(crate) struct Service {
     pub(crate) streams_unread: AtomicUsize,
     /// Permits for change streams.
     pub(crate) followers: Arc<tokio::sync::Semaphore>,
+    /// The encoded changes, which the streams share.
+    pub(crate) change_batches: Arc<Batches>,
+    /// The change streams, and their memory budget.
+    pub(crate) change_deliveries: Deliveries,
     /// Permits for exports that wait for their clients.
     pub(crate) exports: Arc<tokio::sync::Semaphore>,
     pub(crate) body_bytes: AtomicU64,
@@ -101,6 +110,14 @@ pub(crate) struct Service {
     pub(crate) decoders: tokio::sync::Semaphore,
     /// The memory budget shared by all responses.
     pub(crate) response_memory: Arc<MemoryBudget>,
+    /// The responses that count against that budget.
+    pub(crate) result_deliveries: Deliveries,
+    /// The memory budget for large headers, and for small bodies while they arrive.
+    pub(crate) input_memory: Arc<MemoryBudget>,
+    /// Permits for connections to read into large buffers.
+    pub(crate) large_buffers: Arc<tokio::sync::Semaphore>,
+    /// Permits for connections of HTTP/2 to stay open while they are idle.
+    pub(crate) idle_http2: tokio::sync::Semaphore,
     pub(crate) monitor: Arc<ConnectionMonitor>,
 }
 

@@ -4,23 +4,41 @@
 //! three events to the [`ConnectionMonitor`]: request headers have started, a response has been written, the client has closed its
 //! sending half. The last is hidden from the HTTP library while a request is being processed, and delivered when the
 //! response is out: a client may close its sending half and still want its response.
+//!
+//! It also bounds the HTTP library's buffer for HTTP/1. That buffer doubles whenever a read fills it, and holds all
+//! headers of a request, so reads are kept short, and large headers count against a budget.
 
 use std::{
     io,
+    mem::MaybeUninit,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
 };
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use bytes::Bytes;
+use rq_api::results::Share;
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf},
+    sync::{OwnedSemaphorePermit, Semaphore},
+};
 
 use crate::{
-    limits::LINGER_BYTES,
+    limits::{LINGER_BYTES, TINY_INPUT_BYTES},
     server::{
         activity::{Activity, ConnectionMonitor, Phase},
         target::{self, Inspection, QueryStash},
     },
 };
+
+/// The longest read of most connections. It does not quite fill the HTTP library's initial buffer.
+const SHORT_READ_BYTES: usize = (8 << 10) - 1;
+
+/// The longest read of a connection that has a permit for a large buffer.
+const LONG_READ_BYTES: usize = (256 << 10) - 1;
+
+/// How many connections may have a large buffer. The others only read with more system calls.
+pub(crate) const LARGE_BUFFERS_MAX: usize = 16;
 
 /// A connection's byte stream that reports its activity.
 #[derive(Debug)]
@@ -38,6 +56,63 @@ pub(crate) struct ClientSocket<S> {
     forwarded_bytes: usize,
     is_gathering: bool,
     head_bytes_max: usize,
+    /// Inspected bytes that the HTTP library has yet to see. They precede all other input.
+    read_ahead: Bytes,
+    buffer: InputBuffer,
+}
+
+/// Accounts for the HTTP library's buffer for the input of one connection.
+#[derive(Debug)]
+pub(crate) struct InputBuffer {
+    large_buffers: Arc<Semaphore>,
+    large_buffer: Option<OwnedSemaphorePermit>,
+    /// The bytes that have arrived for the headers of the current request.
+    head_bytes: usize,
+    /// The memory of the largest headers so far.
+    head_share: Share,
+    /// Whether the connection speaks HTTP/2, whose buffer holds only one frame.
+    is_fixed: bool,
+    /// Whether the headers of a request were refused for lack of memory.
+    is_refused: bool,
+}
+
+impl InputBuffer {
+    /// Takes the permits for large buffers, and an empty share of the budget for headers.
+    pub(crate) fn new(large_buffers: Arc<Semaphore>, head_share: Share) -> Self {
+        Self {
+            large_buffers,
+            large_buffer: None,
+            head_bytes: 0,
+            head_share,
+            is_fixed: false,
+            is_refused: false,
+        }
+    }
+
+    fn read_bytes_max(&self, phase: Phase) -> usize {
+        // A long read of headers would mostly count the body that follows them.
+        let may_be_long = self.large_buffer.is_some() && phase != Phase::Head;
+        if may_be_long || self.is_fixed { LONG_READ_BYTES } else { SHORT_READ_BYTES }
+    }
+
+    /// Records a read, and fails if the headers that it continues do not fit into the budget.
+    fn record_read(&mut self, bytes: usize, phase: Phase) -> io::Result<()> {
+        if self.is_fixed {
+            return Ok(());
+        }
+        if bytes == SHORT_READ_BYTES && self.large_buffer.is_none() {
+            self.large_buffer = Arc::clone(&self.large_buffers).try_acquire_owned().ok();
+        }
+        if phase != Phase::Head {
+            return Ok(());
+        }
+
+        // A buffer that grows by doubling can be twice as large as its content.
+        self.head_bytes += bytes;
+        self.is_refused = self.head_bytes > TINY_INPUT_BYTES
+            && !self.head_share.hold_exactly(2 * self.head_bytes);
+        if self.is_refused { Err(io::ErrorKind::OutOfMemory.into()) } else { Ok(()) }
+    }
 }
 
 impl<S> ClientSocket<S> {
@@ -48,6 +123,7 @@ impl<S> ClientSocket<S> {
         monitor: Arc<ConnectionMonitor>,
         stash: Arc<QueryStash>,
         head_bytes_max: usize,
+        buffer: InputBuffer,
     ) -> Self {
         Self {
             inner,
@@ -61,7 +137,32 @@ impl<S> ClientSocket<S> {
             forwarded_bytes: 0,
             is_gathering: false,
             head_bytes_max,
+            read_ahead: Bytes::new(),
+            buffer,
         }
+    }
+
+    /// The bytes that [`Self::poll_read_ahead`] has read, or that the HTTP library has returned.
+    pub(crate) fn read_ahead(&self) -> &[u8] {
+        &self.read_ahead
+    }
+
+    /// Records that the HTTP library has freed its buffer, and takes back the input that was left in it.
+    pub(crate) fn release_buffer(&mut self, unused_input: &[u8]) {
+        self.read_ahead = [unused_input, &self.read_ahead].concat().into();
+        self.buffer.large_buffer = None;
+        self.buffer.head_share.set(0);
+    }
+
+    /// Records that the connection speaks HTTP/2.
+    pub(crate) fn use_http2(&mut self) {
+        self.buffer.large_buffer = None;
+        self.buffer.is_fixed = true;
+    }
+
+    /// Whether reading has failed because the headers of a request did not fit into their budget.
+    pub(crate) fn has_refused_headers(&self) -> bool {
+        self.buffer.is_refused
     }
 
     /// Inspects bytes that start or continue a request line; they follow offset `before` in `buffer`. Returns whether
@@ -120,41 +221,72 @@ impl<S: AsyncRead + Unpin> AsyncRead for ClientSocket<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        let phase = this.activity.phase();
-        if !this.pending_input.is_empty() && !this.is_gathering {
-            this.release(buffer);
+        if this.read_ahead.is_empty() {
+            return this.poll_receive(context, buffer);
+        }
+        let length = this.read_ahead.len().min(buffer.remaining());
+        buffer.put_slice(&this.read_ahead[..length]);
+
+        // Unlike an advance, an empty slice keeps no memory.
+        this.read_ahead = this.read_ahead.slice(length..);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<S: AsyncRead + Unpin> ClientSocket<S> {
+    /// Reads input that the HTTP library will see later. Returns false at the end of the input. While
+    /// this waits, the connection needs no buffer.
+    pub(crate) fn poll_read_ahead(&mut self, context: &mut Context<'_>) -> Poll<io::Result<bool>> {
+        let mut storage = [MaybeUninit::uninit(); SHORT_READ_BYTES];
+        let mut buffer = ReadBuf::uninit(&mut storage);
+        ready!(self.poll_receive(context, &mut buffer))?;
+        self.read_ahead = [&self.read_ahead, buffer.filled()].concat().into();
+        Poll::Ready(Ok(!buffer.filled().is_empty()))
+    }
+
+    /// Reads from the stream itself.
+    fn poll_receive(
+        &mut self,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let phase = self.activity.phase();
+        if !self.pending_input.is_empty() && !self.is_gathering {
+            self.release(buffer);
             return Poll::Ready(Ok(()));
         }
-        while !this.end_of_input {
+        while !self.end_of_input {
             let before = buffer.filled().len();
-            match ready!(Pin::new(&mut this.inner).poll_read(context, buffer)) {
+            let mut input = (&mut self.inner).take(self.buffer.read_bytes_max(phase) as u64);
+            match ready!(Pin::new(&mut input).poll_read(context, buffer)) {
                 Ok(()) => {}
                 // A TLS client that closes without announcing it.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {}
                 Err(error) => return Poll::Ready(Err(error)),
             }
             if buffer.filled().len() == before {
-                this.end_of_input = true;
-                this.is_gathering = false;
-                this.activity.end_of_input(this.monitor.now());
+                self.end_of_input = true;
+                self.is_gathering = false;
+                self.activity.end_of_input(self.monitor.now());
                 break;
             }
+            self.buffer.record_read(buffer.filled().len() - before, phase)?;
             if phase != Phase::Head {
                 return Poll::Ready(Ok(()));
             }
-            let begins = this.activity.head_bytes(this.monitor.now());
-            if !begins && !this.is_gathering {
+            let begins = self.activity.head_bytes(self.monitor.now());
+            if !begins && !self.is_gathering {
                 return Poll::Ready(Ok(()));
             }
-            if this.inspect(buffer, before) {
-                if !this.pending_input.is_empty() {
-                    this.release(buffer);
+            if self.inspect(buffer, before) {
+                if !self.pending_input.is_empty() {
+                    self.release(buffer);
                 }
                 return Poll::Ready(Ok(()));
             }
         }
-        if !this.pending_input.is_empty() {
-            this.release(buffer);
+        if !self.pending_input.is_empty() {
+            self.release(buffer);
             return Poll::Ready(Ok(()));
         }
         match phase {
@@ -173,6 +305,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for ClientSocket<S> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
+        this.activity.set_has_unsent_output(true);
         let written = ready!(Pin::new(&mut this.inner).poll_write(context, bytes));
         this.record_written();
         Poll::Ready(written)
@@ -184,6 +317,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for ClientSocket<S> {
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
+        this.activity.set_has_unsent_output(true);
         let written = ready!(Pin::new(&mut this.inner).poll_write_vectored(context, slices));
         this.record_written();
         Poll::Ready(written)
@@ -196,9 +330,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for ClientSocket<S> {
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         ready!(Pin::new(&mut this.inner).poll_flush(context))?;
+        this.activity.set_has_unsent_output(false);
         // The HTTP library flushes an HTTP/1 stream only after it has written the whole response.
         if this.activity.phase() == Phase::Reply {
             this.activity.enter(Phase::Head, this.monitor.now());
+            this.buffer.head_bytes = 0;
             if this.end_of_input {
                 // The end of input was hidden, so nothing else would make the HTTP library read again.
                 context.waker().wake_by_ref();
@@ -211,6 +347,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for ClientSocket<S> {
     /// with unread input resets it, and the client would lose its response.
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
+        this.activity.set_has_unsent_output(true);
         if !this.is_shut {
             ready!(Pin::new(&mut this.inner).poll_shutdown(context))?;
             this.is_shut = true;

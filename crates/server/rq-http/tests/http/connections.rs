@@ -231,3 +231,26 @@ fn many_connections_at_once_are_served() {
         fixture.connections() == 0
     });
 }
+
+/// The server frees the buffers of a connection that has been idle for two ticks of its clock.
+#[test]
+fn an_idle_connection_loses_no_input() {
+    let fixture = Fixture::start(|_| {});
+    let mut client = fixture.connect();
+    let pause = || std::thread::sleep(Duration::from_millis(500));
+    let large = post("/db/query", &format!(r#"["SELECT length('{}')"]"#, "x".repeat(1_000_000)));
+    client.send(&large);
+    assert!(client.receive().text().contains("[[1000000]]"));
+    pause();
+
+    // The beginning of the second request arrives with the first one, and waits in those buffers.
+    client.send("GET /db/query?q=SELECT+1 HTTP/1.1\r\nHost: x\r\n\r\nGET /db/query?q=SEL");
+    assert!(client.receive().text().contains("[[1]]"));
+    pause();
+    client.send("ECT+2 HTTP/1.1\r\nHost: x\r\n\r\n");
+    assert!(client.receive().text().contains("[[2]]"));
+    pause();
+
+    client.finish();
+    assert!(client.is_closed());
+}

@@ -471,3 +471,31 @@ fn busy_readers_do_not_make_a_node_unready() {
         assert_eq!(fixture.get("/readyz").status, 200);
     }
 }
+
+#[test]
+fn unfinished_headers_and_small_bodies_are_limited_in_total() {
+    let headers =
+        format!("GET /readyz?noleader HTTP/1.1\r\nHost: x\r\nX-Pad: {}", "x".repeat(60_000));
+    let body = post("/db/query", &format!(r#"["SELECT '{}'"]"#, "x".repeat(60_000)));
+    for (request, cause) in [(headers + "\r\n\r\n", "request headers"), (body, "request bodies")] {
+        // This gives the least budget, 16 MiB.
+        let fixture = Fixture::start(|options| {
+            options.limits.bodies_bytes_max = 1 << 20;
+            options.limits.head_time_max = Duration::ZERO;
+        });
+        let mut unfinished = Vec::new();
+        eventually("a complete request is refused", || {
+            for _ in 0..20 {
+                let mut client = fixture.connect();
+                drop(client.try_send(&request[..request.len() - 2]));
+                unfinished.push(client);
+            }
+            let response = fixture.send(&request);
+            response.status == 503 && response.text().contains(cause)
+        });
+        assert_eq!(fixture.post("/db/query", r#"["SELECT 1"]"#).status, 200);
+
+        drop(unfinished);
+        eventually("the memory is released", || fixture.send(&request).status == 200);
+    }
+}

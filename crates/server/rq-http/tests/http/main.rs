@@ -15,5 +15,6 @@ mod hrana;
 mod limits;
 mod order;
 mod queue;
+mod stalled_clients;
 mod stopping;
 mod tls;

@@ -237,6 +237,30 @@ fn http2_is_served() {
 }
 
 #[test]
+fn surplus_connections_of_http2_are_closed_only_once_they_are_idle() {
+    let pki = Pki::new();
+    let fixture = Fixture::start(|options| {
+        options.tls = Some(pki.server(ClientCertificates::NotAsked));
+        // This permits one idle connection.
+        options.limits.bodies_bytes_max = 128 << 10;
+        options.limits.stream_pause_max = Duration::from_millis(100);
+    });
+    let request = |target| {
+        let mut sender = fixture.runtime.block_on(http2(&fixture, pki.client(None, &["h2"])));
+        let response = fixture.runtime.block_on(sender.send_request(get(target))).unwrap();
+        (sender, response.into_body())
+    };
+    let (mut permitted, _) = request("/readyz");
+    let (subscriber, mut changes) = request("/db/changes");
+    let (surplus, _) = request("/readyz");
+    eventually("the idle connection is closed", || surplus.is_closed());
+
+    assert!(!subscriber.is_closed());
+    assert!(fixture.runtime.block_on(changes.frame()).unwrap().is_ok());
+    assert!(fixture.runtime.block_on(permitted.send_request(get("/readyz"))).is_ok());
+}
+
+#[test]
 fn a_cancelled_stream_cancels_its_read() {
     let pki = Pki::new();
     let fixture = Fixture::start(|options| {

@@ -24,6 +24,10 @@ const STATEMENT_BYTES: usize = 256;
 const LIST_BYTES_MAX: usize = 64 << 20;
 const MEMORY_PER_LIST_BYTE: usize = 64;
 const CONCURRENT_LISTS: usize = 2;
+/// The buffers of a backup that waits for its client.
+const BACKUP_BUFFER_BYTES: usize = 2 << 20;
+/// The most backups at a time, whatever the memory. Each keeps one of the threads that reads need too.
+const CONCURRENT_BACKUPS: usize = 128;
 /// Four times the largest window of a zstd decoder.
 const MEMORY_PER_ZSTD_UPLOAD: usize = 512 << 20;
 
@@ -35,10 +39,8 @@ pub(crate) struct NodeMemory {
     small_requests: Arc<MemoryPool>,
     /// Results that are collected before they are sent.
     pub(crate) results: Arc<MemoryPool>,
-    /// The entries that change streams are sending.
-    pub(crate) streams: Arc<MemoryPool>,
-    /// The schemas on the connections of requested backups.
-    pub(crate) backups: Arc<MemoryPool>,
+    /// The schemas on the connections of requested backups, and their buffers.
+    backups: Arc<MemoryPool>,
     /// The size at which a list of the history ends.
     pub(crate) list_bytes_max: usize,
     /// Permits for building lists of the history.
@@ -89,7 +91,6 @@ impl NodeMemory {
             requests: pool(total / 32 * 5),
             small_requests: pool(total / 16),
             results: pool(total / 4),
-            streams: pool(total / 4),
             backups: pool(total / 8),
             list_bytes_max: LIST_BYTES_MAX.min(total / MEMORY_PER_LIST_BYTE),
             list_permits: Semaphore::new(CONCURRENT_LISTS),
@@ -117,6 +118,15 @@ impl NodeMemory {
                 limit >> 20
             ),
         ))
+    }
+
+    /// Reserves memory for a backup of a database whose parsed schema has this size.
+    pub(crate) fn admit_backup(&self, schema_bytes: usize) -> Option<Reservation> {
+        let bytes = schema_bytes.saturating_add(BACKUP_BUFFER_BYTES);
+        let mut reservation = self.backups.reservation();
+        let is_admitted =
+            reservation.grow_to_at_most_all(bytes.max(self.backups.limit / CONCURRENT_BACKUPS));
+        is_admitted.then_some(reservation)
     }
 
     /// Reserves memory for a read that may wait. The limit on all bodies counts the larger ones.
@@ -218,6 +228,15 @@ impl AsRef<[u8]> for ReservedBytes {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn backups_are_limited_by_their_buffers_and_their_threads() {
+        for (total, expected) in [(512 << 20, 32), (64 << 30, CONCURRENT_BACKUPS)] {
+            let memory = NodeMemory::new(total);
+            let admitted: Vec<_> = (0..1000).map_while(|_| memory.admit_backup(0)).collect();
+            assert_eq!(admitted.len(), expected);
+        }
+    }
 
     #[test]
     fn a_large_request_excludes_other_large_ones_until_it_ends() {

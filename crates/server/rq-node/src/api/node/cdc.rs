@@ -11,14 +11,6 @@ use crate::{
 };
 
 impl Node {
-    /// Like [`Self::follow_changes`], for one of many clients. A large entry waits while other clients
-    /// hold too much memory.
-    pub fn stream_changes(&self, start: Start) -> Subscription {
-        let mut subscription = self.follow_changes(start);
-        subscription.memory = Some(self.inner().base.memory.streams.reservation());
-        subscription
-    }
-
     /// Subscribes to the row changes on this node.
     pub fn follow_changes(&self, start: Start) -> Subscription {
         self.inner.state.changes.follow(start, self.inner.state.progress.applied().index)

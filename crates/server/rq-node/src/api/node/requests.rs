@@ -407,8 +407,7 @@ impl Node {
         let inner = self.inner();
         let bytes =
             usize::try_from(inner.state.engine.readers.schema_bytes()).unwrap_or(usize::MAX);
-        let mut reservation = inner.base.memory.backups.reservation();
-        reservation.grow_to_at_most_all(bytes).then_some(reservation)
+        inner.base.memory.admit_backup(bytes)
     }
 
     /// How reads, writes and forwarded requests wait for admission, with the name of each kind.

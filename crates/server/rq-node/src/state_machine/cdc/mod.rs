@@ -11,13 +11,14 @@
 pub(crate) mod excerpt;
 mod record;
 mod store;
+mod subscription;
 
 use std::{
     io,
     path::{Path, PathBuf},
     sync::{
-        Arc, Condvar, Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
+        Arc, Condvar, Mutex,
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -26,14 +27,15 @@ use rq_sql::RowChange;
 use rq_sqlite::{ChangeListener, EntryId};
 use rq_storage::{File, Files, read_small, replace_small};
 use rq_sync::lock;
+use tokio::sync::Notify;
 
-use self::store::{NextRecord, ReadPosition, Store, View};
+use self::store::Store;
+pub use self::subscription::{Bookmark, Subscription};
 use crate::base::environment::boot_id;
 use crate::base::free_space::{
     DiskGauge,
     policy::{Disk, Record},
 };
-use crate::base::memory::Reservation;
 use crate::base::options::Recording;
 
 /// How long recording continues after the last subscriber has left, so that it can reconnect without a gap.
@@ -44,9 +46,6 @@ const DELIVERED: &str = "delivered";
 
 /// The file that says whether the records are complete.
 const MARKER_FILE: &str = "whole";
-
-/// The reason given for a gap before the oldest record.
-const NOT_RETAINED: &str = "older changes are not kept";
 
 /// The reason given for a gap instead of a record that does not fit.
 const NO_SPACE: &str = "the disk had no space for the changes";
@@ -65,8 +64,13 @@ pub(crate) struct Changes {
     /// Whether the node is about to stop.
     is_stopping: AtomicBool,
     state: Mutex<RecorderState>,
+    /// Incremented, with `state` locked, whenever there is something new to read. A task can read it
+    /// without waiting for that lock, which is held during writes to the disk.
+    generation: AtomicU64,
     /// Notified when something can be read, and when the node is about to stop.
     news: Condvar,
+    /// The same for subscribers that have no thread.
+    async_news: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -86,8 +90,6 @@ struct RecorderState {
     followers: usize,
     /// When the last subscriber left.
     last_unsubscribe: Option<Instant>,
-    /// Incremented whenever there is something new to read.
-    news: u64,
     /// The index of the last entry whose changes were delivered.
     delivered: Option<u64>,
     /// The file that stores the index of the last delivered entry.
@@ -144,7 +146,9 @@ impl Changes {
             limits_undelivered,
             is_stopping,
             state,
+            generation: AtomicU64::new(0),
             news,
+            async_news: Notify::new(),
         }
     }
 
@@ -223,7 +227,7 @@ impl Changes {
     pub(crate) fn end_followers(&self) {
         let _state_guard = lock(&self.state);
         self.is_stopping.store(true, Ordering::Relaxed);
-        self.news.notify_all();
+        self.wake_subscribers();
     }
 
     /// The last entry whose changes were delivered by this node or another, as far as this one knows.
@@ -304,7 +308,7 @@ impl Changes {
             let is_durable = state.store.as_ref().is_some_and(|store| store.sync().is_ok());
             self.set_marker(is_durable.then(|| format!("closed {applied}\n")).as_deref());
         }
-        self.news.notify_all();
+        self.wake_subscribers();
     }
 
     /// Subscribes to the changes from `start`.
@@ -321,15 +325,7 @@ impl Changes {
         };
         let is_behind = matches!(start, Start::After(_)) && state.recorded.is_none();
         drop(state);
-        Subscription {
-            unrecorded: is_behind.then_some(applied),
-            changes: Arc::clone(self),
-            after,
-            place: None,
-            view: View::default(),
-            view_generation: None,
-            memory: None,
-        }
+        Subscription::new(Arc::clone(self), after, is_behind.then_some(applied))
     }
 
     /// Continues the records with the entry after `index`, leaving a gap.
@@ -371,8 +367,13 @@ impl Changes {
         let has_failed = std::mem::take(&mut state.has_failed);
         state.is_failure_logged &= has_failed;
         state.recorded = (!has_failed).then_some(index);
-        state.news += 1;
+        self.generation.fetch_add(1, Ordering::Release);
+        self.wake_subscribers();
+    }
+
+    fn wake_subscribers(&self) {
         self.news.notify_all();
+        self.async_news.notify_waiters();
     }
 
     /// Replaces the marker beside the records, or removes it.
@@ -491,115 +492,6 @@ fn warn(error: &io::Error) {
         component = "changes",
         "cannot record row changes; the change stream will have a gap: {error}"
     );
-}
-
-/// How many times its stored size an entry of short rows takes while it is decoded and sent.
-const RECORD_EXPANSION: usize = 32;
-/// How often a subscription checks whether the others have released enough memory.
-const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(10);
-
-/// A subscription: reads changes in order.
-#[derive(Debug)]
-pub struct Subscription {
-    changes: Arc<Changes>,
-    /// The last entry that was returned; `None` to begin with the first that is recorded.
-    after: Option<u64>,
-    /// The last entry applied before this subscription began, if the node was not recording then. The gap up to it is
-    /// stored only with the next entry, which may never come.
-    unrecorded: Option<u64>,
-    place: Option<ReadPosition>,
-    view: View,
-    /// The notification count when `view` was created.
-    view_generation: Option<u64>,
-    /// The memory of the entry that was returned last, if the subscriptions share a limit.
-    pub(crate) memory: Option<Reservation>,
-}
-
-impl Subscription {
-    /// Waits for the next changes, up to `timeout`; `None` if there were none.
-    ///
-    /// # Errors
-    /// The node was closed, or its disk fails.
-    pub fn next(&mut self, timeout: Duration) -> io::Result<Option<Recorded>> {
-        let deadline = Instant::now() + timeout;
-        loop {
-            match self.read() {
-                Ok(None) => {}
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    if Instant::now() >= deadline {
-                        return Ok(None);
-                    }
-                    std::thread::sleep(MEMORY_POLL_INTERVAL);
-                    continue;
-                }
-                result => return result,
-            }
-            let is_stopping = &self.changes.is_stopping;
-            let mut state = lock(&self.changes.state);
-            while self.view_generation == Some(state.news) && !is_stopping.load(Ordering::Relaxed) {
-                let left = deadline.saturating_duration_since(Instant::now());
-                if left.is_zero() {
-                    return Ok(None);
-                }
-                let waited = self.changes.news.wait_timeout(state, left);
-                state = waited.unwrap_or_else(PoisonError::into_inner).0;
-            }
-            if is_stopping.load(Ordering::Relaxed) {
-                return Err(io::Error::other("the node is being stopped"));
-            }
-            self.view_generation = Some(state.news);
-            self.view = state.store.as_ref().map(Store::view).unwrap_or_default();
-        }
-    }
-
-    fn read(&mut self) -> io::Result<Option<Recorded>> {
-        loop {
-            let memory = &mut self.memory;
-            memory.iter_mut().for_each(Reservation::release);
-            let admit = &mut |length: usize| {
-                memory.as_mut().is_none_or(|memory| {
-                    memory.grow_to_at_most_all(length.saturating_mul(RECORD_EXPANSION))
-                })
-            };
-            let after = self.after.unwrap_or_default();
-            let next_record = match self.view.next_admitted(after, &mut self.place, admit)? {
-                NextRecord::Record(index, payload) => {
-                    self.after = Some(index);
-                    record::decode(index, &payload).map_err(io::Error::other)?
-                }
-                NextRecord::Removed(index) => {
-                    let wanted = self.after.replace(index);
-                    if wanted.is_none() {
-                        continue;
-                    }
-                    Recorded::Gap { index, reason: NOT_RETAINED.to_owned() }
-                }
-                NextRecord::Damaged(index) => {
-                    self.after = Some(index);
-                    let reason = "changes were lost on this node's disk".to_owned();
-                    Recorded::Gap { index, reason }
-                }
-                NextRecord::End => {
-                    self.memory.iter_mut().for_each(Reservation::release);
-                    let unrecorded = self.unrecorded.take_if(|_| self.view_generation.is_some());
-                    let Some(index) = unrecorded.filter(|index| Some(*index) > self.after) else {
-                        return Ok(None);
-                    };
-                    self.after = Some(index);
-                    Recorded::Gap { index, reason: NOT_RETAINED.to_owned() }
-                }
-            };
-            return Ok(Some(next_record));
-        }
-    }
-}
-
-impl Drop for Subscription {
-    fn drop(&mut self) {
-        let mut state = lock(&self.changes.state);
-        state.followers -= 1;
-        state.last_unsubscribe = Some(Instant::now());
-    }
 }
 
 #[cfg(test)]

@@ -61,7 +61,7 @@ impl Segment {
 }
 
 /// A reader's position.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ReadPosition {
     /// Identifies the segment file that is being read.
     segment: u64,
@@ -296,16 +296,6 @@ impl View {
         after: u64,
         place: &mut Option<ReadPosition>,
     ) -> io::Result<NextRecord> {
-        self.next_admitted(after, place, &mut |_| true)
-    }
-
-    /// Like [`Self::next`], but fails with `WouldBlock` before a record whose length `admit` rejects.
-    pub(super) fn next_admitted(
-        &self,
-        after: u64,
-        place: &mut Option<ReadPosition>,
-        admit: &mut dyn FnMut(usize) -> bool,
-    ) -> io::Result<NextRecord> {
         let Some(oldest) = self.segments.first() else { return Ok(NextRecord::End) };
         let number =
             |place: ReadPosition| self.segments.iter().position(|at| at.after == place.segment);
@@ -322,7 +312,7 @@ impl View {
                 .filter(|place| place.segment == segment.after)
                 .map_or(0, |place| place.offset);
             while offset < segment.end {
-                let (index, payload) = match read_admitted(segment, offset, admit) {
+                let (index, payload) = match read(segment, offset) {
                     Ok(record) => record,
                     Err(error) if error.kind() == io::ErrorKind::InvalidData => break,
                     Err(error) => return Err(error),
@@ -349,18 +339,7 @@ impl View {
 
 /// Reads the record at `offset`.
 fn read(segment: &Segment, offset: u64) -> io::Result<(u64, Vec<u8>)> {
-    read_admitted(segment, offset, &mut |_| true)
-}
-
-fn read_admitted(
-    segment: &Segment,
-    offset: u64,
-    admit: &mut dyn FnMut(usize) -> bool,
-) -> io::Result<(u64, Vec<u8>)> {
     let Header { checksum, length, index } = read_header(segment, offset)?;
-    if !admit(length as usize) {
-        return Err(io::ErrorKind::WouldBlock.into());
-    }
     let mut payload = vec![0; length as usize];
     read_exact(&*segment.file, &mut payload, offset + HEADER_BYTES as u64)?;
 

@@ -1,0 +1,117 @@
+//! A client that does not read harms only itself.
+
+use std::{
+    io::{ErrorKind, Read as _, Write as _},
+    time::Duration,
+};
+
+use http::Request;
+use http_body_util::{BodyExt as _, Empty};
+use hyper::client::conn::http2;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio::net::TcpStream;
+
+use crate::harness::{Client, Fixture, eventually};
+
+/// A query whose response fits into the budget of [`start`] once, but not twice.
+const LARGE: &str = "/db/query?q=SELECT+hex(zeroblob(10000000))";
+const LARGE_BYTES: usize = 20_000_000;
+
+fn start(results_bytes_max: usize, stall_max: Duration) -> Fixture {
+    Fixture::start(|options| {
+        options.limits.results_bytes_max = results_bytes_max;
+        options.limits.stall_max = stall_max;
+        options.limits.stream_pause_max = Duration::from_millis(50);
+    })
+}
+
+/// Reads to the end of the connection, and returns whether `text` is missing.
+fn ends_without(client: &mut Client, text: &str) -> bool {
+    while client.fill() {}
+    !client.peek_until("").contains(text)
+}
+
+#[test]
+fn a_reader_of_results_is_closed_once_another_needs_its_memory() {
+    let fixture = start(50 << 20, Duration::from_millis(200));
+    let mut stalled = fixture.connect();
+    stalled.send(format!("GET {LARGE} HTTP/1.1\r\nHost: x\r\n\r\n"));
+    assert_eq!(stalled.receive_head().status, 200);
+
+    eventually("the other client is served", || fixture.get(LARGE).body.len() > LARGE_BYTES);
+    eventually("the stalled client is closed", || fixture.connections() == 0);
+    assert!(ends_without(&mut stalled, "\r\n0\r\n"), "the response looks complete");
+}
+
+#[test]
+fn a_response_without_a_terminator_ends_with_a_reset() {
+    let fixture = start(50 << 20, Duration::from_millis(200));
+    let mut stalled = std::net::TcpStream::connect(fixture.address).unwrap();
+    write!(stalled, "GET {LARGE} HTTP/1.0\r\n\r\n").unwrap();
+    stalled.read_exact(&mut [0]).unwrap();
+
+    eventually("the other client is served", || fixture.get(LARGE).body.len() > LARGE_BYTES);
+    eventually("the stalled client is closed", || fixture.connections() == 0);
+    let error = stalled.read_to_end(&mut Vec::new()).unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::ConnectionReset);
+}
+
+#[test]
+fn a_stalled_stream_of_http2_is_closed_too() {
+    let fixture = start(50 << 20, Duration::from_millis(200));
+    let (_sender, stalled) = fixture.runtime.block_on(async {
+        let socket = TokioIo::new(TcpStream::connect(fixture.address).await.unwrap());
+        let (mut sender, connection) =
+            http2::handshake(TokioExecutor::new(), socket).await.unwrap();
+        drop(tokio::spawn(connection));
+        let request = Request::get(format!("http://x{LARGE}")).body(Empty::<bytes::Bytes>::new());
+        let response = sender.send_request(request.unwrap()).await.unwrap();
+        (sender, response)
+    });
+
+    eventually("the other client is served", || fixture.get(LARGE).body.len() > LARGE_BYTES);
+    eventually("the stalled client is closed", || fixture.connections() == 0);
+    assert!(fixture.runtime.block_on(stalled.into_body().collect()).is_err());
+}
+
+/// Subscribes over HTTP/1.0, which avoids chunked encoding.
+fn subscribe(fixture: &Fixture, query: &str) -> Client {
+    let mut client = fixture.connect();
+    client.send(format!("GET /db/changes{query} HTTP/1.0\r\n\r\n"));
+    assert_eq!(client.receive_head().status, 200);
+    client
+}
+
+/// Starts a server whose budget for streams is used up by the subscriber that is returned.
+fn with_stalled_subscriber(stall_max: Duration) -> (Fixture, Client) {
+    let fixture = start(1 << 20, stall_max);
+    fixture.post("/db/execute", r#"["CREATE TABLE large (a)", "CREATE TABLE small (a)"]"#);
+    let mut stalled = subscribe(&fixture, "?tables=large");
+    fixture
+        .post("/db/execute", r#"["INSERT INTO large VALUES (hex(zeroblob(5000000)) || 'end')"]"#);
+    stalled.peek_until("0000");
+    (fixture, stalled)
+}
+
+#[test]
+fn a_subscriber_is_closed_once_another_needs_its_memory() {
+    let (fixture, mut stalled) = with_stalled_subscriber(Duration::from_millis(200));
+    let mut healthy = subscribe(&fixture, "?tables=small");
+    fixture.post("/db/execute", r#"["INSERT INTO small VALUES ('later')"]"#);
+
+    healthy.peek_until("later");
+    eventually("the stalled client is closed", || fixture.connections() == 1);
+    assert!(ends_without(&mut stalled, "end"));
+}
+
+#[test]
+fn a_stream_that_is_kept_from_its_changes_does_not_look_idle() {
+    let (fixture, stalled) = with_stalled_subscriber(Duration::from_secs(3600));
+    let mut waiting = subscribe(&fixture, "?tables=small");
+    fixture.post("/db/execute", r#"["INSERT INTO small VALUES ('later')"]"#);
+
+    // Several keep-alives would be due meanwhile. Only the one that begins the stream is sent.
+    std::thread::sleep(Duration::from_millis(300));
+    drop(stalled);
+    assert!(waiting.peek_until("later").starts_with("\n{"));
+}
