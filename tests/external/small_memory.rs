@@ -1,6 +1,8 @@
 //! A node limited to 512 MiB of memory rejects oversized requests, and survives writes of long values, even at its next
 //! start. So does a cluster of such nodes.
 
+mod crowds;
+
 use std::{
     fs,
     path::PathBuf,
@@ -33,6 +35,13 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "small_memory::compressed_uploads", need, run: compressed_uploads },
         Suite { name: "small_memory::reads_yield_to_writes", need, run: reads_yield_to_writes },
         Suite { name: "small_memory::a_burst_of_reads", need, run: a_burst_of_reads },
+        Suite { name: "small_memory::crowds::uploads", need, run: crowds::uploads },
+        Suite {
+            name: "small_memory::crowds::idle_connections",
+            need,
+            run: crowds::idle_connections,
+        },
+        Suite { name: "small_memory::crowds::subscribers", need, run: crowds::subscribers },
     ]
 }
 
