@@ -32,7 +32,7 @@ pub(crate) struct DiskGauge {
     database_bytes: AtomicU64,
     history_bytes: AtomicU64,
     /// What the database, the WAL and the history took at the last [`Self::settle_after_release`].
-    releasable_bytes: AtomicU64,
+    releasable_bytes: [AtomicU64; 3],
     is_wal_held: AtomicBool,
     /// Each reader that has its own limit for the WAL holds a clone.
     limited_readers: Arc<()>,
@@ -49,7 +49,7 @@ impl DiskGauge {
             capacity: AtomicU64::new(UNKNOWN),
             database_bytes: AtomicU64::new(0),
             history_bytes: AtomicU64::new(0),
-            releasable_bytes: AtomicU64::new(0),
+            releasable_bytes: Default::default(),
             is_wal_held: AtomicBool::new(false),
             limited_readers: Arc::default(),
         })
@@ -122,8 +122,14 @@ impl DiskGauge {
     /// Calls [`Self::settle`] if space is short, and the node's files have shrunk since the last call.
     pub(crate) fn settle_after_release(&self) {
         let disk = self.last();
-        let bytes = self.file_bytes("db.sqlite") + self.file_bytes("db.sqlite-wal") + disk.history;
-        let released = self.releasable_bytes.swap(bytes, Relaxed).saturating_sub(bytes);
+        let sizes = [self.file_bytes("db.sqlite"), self.file_bytes("db.sqlite-wal"), disk.history];
+
+        // Each is compared on its own, because a checkpoint grows the database while it empties the WAL.
+        let mut released = 0;
+        for (earlier, bytes) in self.releasable_bytes.iter().zip(sizes) {
+            released += earlier.swap(bytes, Relaxed).saturating_sub(bytes);
+        }
+
         if released >= RELEASE_BYTES_MIN && disk.free < disk.growth_floor() {
             self.settle();
         }
