@@ -95,8 +95,9 @@ pub(crate) async fn serve(
     }
 
     // HTTP/1.0 would take an orderly close for the end of the response. A reset also frees the kernel's buffer.
+    // A stream has turned into a reply by now, because its body was dropped.
     let activity = tracked.activity();
-    if activity.verdict() == Verdict::Close && activity.phase() == Phase::Stream {
+    if activity.verdict() == Verdict::Close && activity.phase() == Phase::Reply {
         drop(socket.set_zero_linger());
     }
 }
@@ -196,11 +197,22 @@ where
         let (returned, pause) = Box::pin(serve_http1(socket, link)).await;
         socket = returned;
         received = match pause {
-            Ok(Pause::Idle) => wait_for_input(&mut socket, link, <[u8]>::is_empty).await,
+            Ok(Pause::Idle) => {
+                // The HTTP library may have left the beginning of a request, and would return it again at once.
+                let left = socket.read_ahead().len();
+                let needs_more = |input: &[u8]| input.len() == left && !has_whole_head(input);
+                wait_for_input(&mut socket, link, needs_more).await
+            }
             Ok(Pause::Closed) => return Ok(()),
             Err(error) => Err(error.into()),
         };
     }
+}
+
+/// Whether the input has the empty line that ends the headers of a request.
+fn has_whole_head(input: &[u8]) -> bool {
+    let mut lines = input.trim_ascii_start().split_inclusive(|byte| *byte == b'\n');
+    lines.any(|line| matches!(line, b"\n" | b"\r\n"))
 }
 
 /// Reads ahead for as long as `needs_more` says, unless the input ends or the server closes its connections.
