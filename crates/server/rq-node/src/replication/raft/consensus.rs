@@ -142,7 +142,7 @@ impl Consensus {
         connector: Connector,
         health: Arc<Health>,
         timing: &Timing,
-        log: LogStore,
+        mut log: LogStore,
         machine: StateMachine,
     ) -> Result<Self, OpenError> {
         let (config, timeouts) = timing::configure(timing).map_err(OpenError::Raft)?;
@@ -153,6 +153,7 @@ impl Consensus {
         let links = Arc::clone(&connector.links);
         let latencies = connector.latencies();
         let (leads, acknowledged) = (connector.leads(), connector.acknowledged());
+        log.purge_stale_tail().await.map_err(|error| OpenError::Raft(error.to_string()))?;
         let raft = Raft::new(raft_id, Arc::new(config), connector, log, machine)
             .await
             .map_err(|fatal| OpenError::Raft(fatal.to_string()))?;

@@ -205,7 +205,7 @@ impl LogStore {
     /// Completes the purge after an installed snapshot, if the log ends before the snapshot with an
     /// entry of a later term. At start, openraft compares terms first, and so would keep that log,
     /// to which nothing can be appended.
-    async fn purge_stale_tail(&mut self) -> io::Result<()> {
+    pub(crate) async fn purge_stale_tail(&mut self) -> io::Result<()> {
         let applied = self.progress.applied();
         match self.log.state().last {
             Some(last) if last.index < applied.index && last.term > applied.term => {
@@ -344,7 +344,6 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
-        self.purge_stale_tail().await?;
         let state = self.log.state();
         let id = |at: Position| log_id(EntryId { term: at.term, index: at.index });
         let purged = state.purged.map(id);
