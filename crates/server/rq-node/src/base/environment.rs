@@ -9,7 +9,11 @@ use std::{cell::RefCell, fmt::Debug, sync::Arc, time::Duration};
 use rq_storage::{Execution, Files, RealFiles};
 use rq_transport::{Network, NoNetwork};
 
-use crate::base::{observe::cost::FixedCosts, sqlite_version::SqliteVersion};
+use crate::base::sqlite_version::SqliteVersion;
+
+/// Gives the cost of a statement from the text of its shape. A simulation uses this instead of the
+/// measured time, which would make the order of admission differ between runs.
+pub(crate) type FixedCosts = fn(&str) -> Duration;
 
 /// The wall clock.
 pub trait Clock: Send + Sync + Debug {

@@ -19,10 +19,6 @@ const LARGE_BYTES: usize = 64 << 10;
 /// logged and recorded in the history.
 const NANOSECONDS_PER_BYTE: u64 = 10;
 
-/// Gives the cost of a statement from the text of its shape. A simulation uses this instead of the
-/// measured time, which would make the order of admission differ between runs.
-pub(crate) type FixedCosts = fn(&str) -> Duration;
-
 /// A moving average of durations that rises faster than it falls. Concurrent updates may be lost.
 #[derive(Debug, Default)]
 pub(crate) struct RecentCost {

@@ -16,9 +16,10 @@ use rq_sql::{
 use rq_sync::lock;
 
 use super::{
-    cost::{Demand, FixedCosts, RecentCost, ShapeCost},
+    cost::{Demand, RecentCost, ShapeCost},
     shape_text::without_values,
 };
+use crate::base::environment::FixedCosts;
 
 /// Maximum number of distinct shapes. Beyond it, the half with the least total time is evicted.
 const SHAPES_MAX: usize = 1000;
