@@ -22,6 +22,9 @@ pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) const WATCHDOG_INTERVAL: Duration = Duration::from_millis(250);
 /// The client sends a ping after this long without incoming data.
 pub(crate) const PING_AFTER: Duration = Duration::from_secs(1);
+/// It also sends one after this long without outgoing data, or the server would close a connection
+/// on which only responses travel.
+pub(crate) const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(10);
 /// The client closes the connection after this long without incoming data, unless a write is still making progress.
 pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// The server closes the connection after this long without incoming data, including pings.

@@ -20,7 +20,8 @@ use tokio::{
 use super::{
     counters::LaneCounters,
     limits::{
-        FRAME_BYTES_PER_SECOND_MIN, FRAME_TIMEOUT, PING_AFTER, WATCHDOG_INTERVAL, WRITE_TIMEOUT,
+        FRAME_BYTES_PER_SECOND_MIN, FRAME_TIMEOUT, KEEP_ALIVE_AFTER, PING_AFTER, WATCHDOG_INTERVAL,
+        WRITE_TIMEOUT,
     },
 };
 
@@ -130,7 +131,7 @@ impl<'a> Watchdog<'a> {
         Self { meter, liveness, ping: None, report_progress: None }
     }
 
-    /// Requests pings while no data arrives.
+    /// Requests pings while no data arrives, or none leaves.
     pub(crate) fn with_pings(self, is_due: &'a AtomicBool, writer: &'a Notify) -> Self {
         Self { ping: Some((is_due, writer)), ..self }
     }
@@ -145,6 +146,7 @@ impl<'a> Watchdog<'a> {
         let Self { meter, liveness, ping, report_progress } = self;
         let start = Instant::now();
         let (mut heard_at, mut alive_at, mut sent_at, mut pinged_at) = (start, start, start, start);
+        let mut spoke_at = start;
         let (mut received, mut sent) = (0, 0);
         let mut ticks = interval(WATCHDOG_INTERVAL);
         loop {
@@ -161,6 +163,9 @@ impl<'a> Watchdog<'a> {
                 {
                     report();
                 }
+            }
+            if sent_now != sent {
+                spoke_at = now;
             }
             if sent_now != sent || !is_writing {
                 if is_writing && liveness.writes_prove_liveness {
@@ -179,7 +184,8 @@ impl<'a> Watchdog<'a> {
                 return "a frame took too long to arrive".to_owned();
             }
             if let Some((is_due, writer)) = ping
-                && now - heard_at.max(pinged_at) >= PING_AFTER
+                && (now - heard_at.max(pinged_at) >= PING_AFTER
+                    || now - spoke_at.max(pinged_at) >= KEEP_ALIVE_AFTER)
             {
                 pinged_at = now;
                 is_due.store(true, Ordering::Relaxed);
@@ -259,6 +265,23 @@ mod tests {
             pings.write_ended();
         };
         assert!(watched(&pings, liveness(READ_TIMEOUT), each_second).await.is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_only_receives_pings_before_the_server_gives_up() {
+        let (meter, is_due, writer) = (meter(), AtomicBool::new(false), Notify::new());
+        let watchdog = Watchdog::new(&meter, liveness(READ_TIMEOUT)).with_pings(&is_due, &writer);
+        let responses = async {
+            loop {
+                meter.received(1);
+                sleep(PING_AFTER / 10).await;
+            }
+        };
+        tokio::select! {
+            reason = watchdog.watch() => panic!("{reason}"),
+            () = responses => {}
+            pinged = timeout(SERVER_READ_TIMEOUT / 2, writer.notified()) => pinged.unwrap(),
+        }
     }
 
     #[tokio::test(start_paused = true)]
