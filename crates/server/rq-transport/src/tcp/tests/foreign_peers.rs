@@ -152,13 +152,14 @@ async fn hellos_of_other_versions_and_lanes_are_refused_with_the_reason() {
     let (server, _) = node(TcpOptions::default()).await;
     // Version, minimum version, lane, and the expected verdict.
     let rows = [
-        (1_u16, 1_u16, 1_u8, 0_u8),
+        (2_u16, 1_u16, 1_u8, 0_u8),
+        (1, 1, 1, 1),
         (9, 1, 4, 0),
         (9, 2, 1, 0),
         (9, 9, 1, 1),
         (0, 0, 1, 1),
-        (1, 1, 0, 2),
-        (1, 1, 5, 2),
+        (2, 1, 0, 2),
+        (2, 1, 5, 2),
     ];
     for (version, least, lane, verdict) in rows {
         let mut stream = connect(server.local_addr()).await;
