@@ -82,7 +82,7 @@ pub(crate) fn find_rows(
         }
     };
     if !outline.is_closed {
-        return Err(FileError::line(1, "the object is not closed; is the file cut off?"));
+        return Err(FileError::line(1, "the object is not closed; the file may be cut off"));
     }
     (form.is_list, form.list_offset) = (true, Some(chosen.offset));
     if told.json_key.is_none() {
@@ -137,7 +137,7 @@ fn outline(source: impl BufRead, row_bytes_max: usize) -> Result<Outline, FileEr
         if row_bytes > row_bytes_max {
             return Err(FileError::line(
                 line,
-                "the row has more than 128 MiB; is a quote or a } missing?",
+                "the row has more than 128 MiB; a quote or a } may be missing",
             ));
         }
 

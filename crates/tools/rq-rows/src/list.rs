@@ -60,7 +60,7 @@ impl List {
             source.consume(length);
 
             if element.text.len() > ROW_BYTES_MAX {
-                let reason = "the row has more than 128 MiB; is a } missing?";
+                let reason = "the row has more than 128 MiB; a } may be missing";
                 return Err(FileError::line(element.line, reason));
             }
             if is_complete && !element.text.is_empty() {
@@ -74,7 +74,7 @@ impl List {
         if self.depth > 0 {
             return Err(FileError::line(
                 element.line,
-                "the list is not closed; is the file cut off?",
+                "the list is not closed; the file may be cut off",
             ));
         }
         Ok(None)

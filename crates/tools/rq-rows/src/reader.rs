@@ -109,7 +109,7 @@ impl Reader {
             if row.len() > ROW_BYTES_MAX {
                 return Err(FileError::line(
                     line,
-                    "the row has more than 128 MiB; is a quote missing?",
+                    "the row has more than 128 MiB; a quote may be missing",
                 ));
             }
             // Without a quote nothing can be open.
