@@ -45,7 +45,7 @@ pub(super) async fn add(
         let text = format!("node {name} is already a member");
         context.done(&text, name, json!({ "node": name, "command": null }))?;
     } else {
-        let command = command(name, replica, &cluster, member_status(&client).await?);
+        let command = command(name, replica, &cluster, member_status(client).await?);
         context.print(&Report {
             data: json!({ "node": name, "command": command }),
             names: vec![name.to_owned()],
