@@ -2,8 +2,13 @@
 
 use std::time::Duration;
 
+use axum::{
+    Router,
+    http::{StatusCode, Uri},
+};
 use rq_tests::Node;
 use serde_json::json;
+use tokio::{net::TcpListener, runtime::Runtime};
 
 use crate::desk::{Desk, after};
 
@@ -140,6 +145,44 @@ fn unreadable_data_is_neither_no_backup_nor_an_empty_start() {
     expect_refusal(&["-auto-restore", &auto_restore(&desk, "old", "db")], "Litestream 0.3");
     expect_refusal(&["-auto-restore", &auto_restore(&desk, "", "old")], "Litestream 0.3");
     expect_refusal(&["-auto-restore", &auto_restore(&desk, "", "cut.gz")], "cannot be restored");
+}
+
+/// Responds as a bucket whose only object has a key that begins with `./`.
+async fn serve_replica_at_the_root(uri: Uri) -> (StatusCode, String) {
+    let query = uri.query().unwrap_or_default();
+    if !query.contains("list-type=2") {
+        return (StatusCode::NOT_FOUND, "<Error><Code>NoSuchKey</Code></Error>".to_owned());
+    }
+    let has_prefix = query.split('&').any(|pair| pair.len() > 7 && pair.starts_with("prefix="));
+    let entries = if has_prefix || query.contains("delimiter") {
+        ""
+    } else {
+        "<Contents><Key>./0009/0000000000000001-0000000000000001.ltx</Key><Size>400</Size>\
+         <LastModified>2027-01-01T00:00:00Z</LastModified></Contents>"
+    };
+    (StatusCode::OK, format!("<ListBucketResult>{entries}</ListBucketResult>"))
+}
+
+#[test]
+fn a_replica_of_litestream_at_the_root_of_a_bucket_is_not_taken_for_nothing() {
+    let runtime = Runtime::new().unwrap();
+    let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+    let keys = format!(
+        "AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b AWS_REGION=us-east-1 AWS_ENDPOINT_URL=http://{}",
+        listener.local_addr().unwrap()
+    );
+    let bucket = Router::new().fallback(serve_replica_at_the_root);
+    runtime.spawn(async { axum::serve(listener, bucket).await });
+
+    let desk = Desk::new();
+    for command in [
+        "rqctl restore run s3://replica --to app.db --if-backup-exists",
+        "rqctl archive watch app.db s3://replica -- touch started",
+    ] {
+        let (code, output) = desk.run(&format!("{keys} {command}"));
+        assert!(code != 0 && output.contains("litestream restore"), "{command}: {output}");
+    }
+    assert!(!desk.path("started").exists());
 }
 
 #[test]

@@ -1,10 +1,10 @@
 //! Tells an empty location from one whose content rq does not recognize. Only the former permits an empty start.
 
-use std::{fmt, fs, io, path::Path};
+use std::{cell::RefCell, fmt, fs, io, path::Path};
 
 use futures_util::TryStreamExt as _;
 
-use crate::{BlobStore, Error, blob::Location, local};
+use crate::{BlobStore, Error, blob::Location, cloud::listing::REMOVED, local};
 
 /// The extensions of the notes, logs, locks and metrics that people keep next to their backups.
 const AUXILIARY_EXTENSIONS: [&str; 5] = ["md", "txt", "log", "lock", "prom"];
@@ -34,6 +34,13 @@ impl fmt::Display for UnknownData {
                  file with litestream restore, and restore that file"
             );
         }
+        if name.starts_with("./") && name.ends_with(".ltx") {
+            return write!(
+                f,
+                "the location has a replica that Litestream wrote to the root of the bucket ({name}), and rq cannot \
+                 read keys that begin with ./. Write the database to a file with litestream restore, and restore that file"
+            );
+        }
         write!(
             f,
             "the location has data that is not recognized, such as {name}. Name the exact location of the backup or \
@@ -52,18 +59,23 @@ impl BlobStore {
             Location::Local(path) => local::run(path, |path| find_file(path, "")).await?,
             Location::Cloud { bucket, key, .. } => {
                 let finding = bucket.request(|store| async move {
+                    let data_name = |name: &str, bytes| {
+                        let name = name.strip_prefix(key.as_ref()).unwrap_or(name);
+                        let name = name.trim_start_matches('/');
+                        may_hold_data(name, bytes).then(|| name.to_owned())
+                    };
                     let mut objects = store.list(Some(key));
                     while let Some(object) = objects.try_next().await? {
-                        let name = object.location.as_ref();
-                        let name =
-                            name.strip_prefix(key.as_ref()).unwrap_or(name).trim_start_matches('/');
-                        if may_hold_data(name, object.size) {
-                            return Ok(Some(name.to_owned()));
+                        if let Some(name) = data_name(object.location.as_ref(), object.size) {
+                            return Ok(Some(name));
                         }
                     }
-                    Ok(None)
+
+                    // An object is data even if the library cannot represent its name.
+                    let removed = REMOVED.with(RefCell::take);
+                    Ok(removed.iter().find_map(|(name, bytes)| data_name(name, *bytes)))
                 });
-                finding.await?
+                REMOVED.scope(RefCell::default(), finding).await?
             }
         };
         Ok(name.map(|name| UnknownData { name }))
@@ -97,6 +109,7 @@ fn may_hold_data(name: &str, bytes: u64) -> bool {
 
 /// Whether a path is hidden, or belongs to the file system or to a check of the store.
 fn is_internal(name: &str) -> bool {
+    let is_hidden = |part: &str| part.starts_with('.') && !matches!(part, "." | "..");
     name.split('/')
-        .any(|part| part.starts_with('.') || part == "lost+found" || part.starts_with("rq-check"))
+        .any(|part| is_hidden(part) || part == "lost+found" || part.starts_with("rq-check"))
 }

@@ -1,6 +1,8 @@
 //! Removes foreign objects from a listing. The library rejects a whole listing if it cannot represent one name in it,
 //! such as `dir//x`.
 
+use std::cell::RefCell;
+
 use object_store::path::Path as Key;
 
 use super::explain::element;
@@ -8,6 +10,11 @@ use super::explain::element;
 /// The XML elements of an object or prefix in S3, Google and Azure, each with the child that holds the name.
 const ENTRIES: [(&str, &str); 4] =
     [("Contents", "Key"), ("CommonPrefixes", "Prefix"), ("Blob", "Name"), ("BlobPrefix", "Name")];
+
+tokio::task_local! {
+    /// While it is set, receives the name and the size of each object that is removed from a listing.
+    pub(crate) static REMOVED: RefCell<Vec<(String, u64)>>;
+}
 
 /// Whether a request with this query string lists objects.
 pub(super) fn is_listing(query: &str) -> bool {
@@ -21,12 +28,23 @@ pub(super) fn without_invalid_names(mut page: String) -> String {
         page = page
             .split_inclusive(&end)
             .map(|part| match part.split_once(&start) {
-                Some((before, entry)) if element(entry, child).is_some_and(is_invalid) => before,
+                Some((before, entry)) if element(entry, child).is_some_and(is_invalid) => {
+                    record_removal(entry, child);
+                    before
+                }
                 _ => part,
             })
             .collect();
     }
     page
+}
+
+fn record_removal(entry: &str, child: &str) {
+    let size = element(entry, "Size").or_else(|| element(entry, "Content-Length"));
+    if let Some((name, bytes)) = element(entry, child).zip(size.and_then(|it| it.parse().ok())) {
+        // Most listings have no use for these objects.
+        REMOVED.try_with(|removed| removed.borrow_mut().push((name.to_owned(), bytes))).ok();
+    }
 }
 
 fn is_invalid(name: &str) -> bool {

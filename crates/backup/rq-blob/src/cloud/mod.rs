@@ -13,7 +13,7 @@ mod file_server;
 mod file_upload;
 mod gcs;
 mod http;
-mod listing;
+pub(crate) mod listing;
 mod propfind;
 mod s3;
 pub(crate) mod settings;
