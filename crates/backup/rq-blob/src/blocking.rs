@@ -1,15 +1,16 @@
 //! A blocking interface to a [`BlobStore`], for the archive's threads.
 
 use std::{
-    fmt,
+    fmt, fs,
     io::{self, ErrorKind},
     ops::Range,
     path::Path,
     sync::{Arc, LazyLock},
-    time::SystemTime,
+    time::{Duration, Instant, SystemTime},
 };
 
 use bytes::Bytes;
+use rq_text::duration::GoDuration;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
@@ -40,6 +41,10 @@ pub trait BlockingStore: fmt::Display + Send + Sync {
 
     /// See [`BlobStore::child`]. Both stores share their connections.
     fn child(&self, name: &str) -> Result<Arc<dyn BlockingStore>, Error>;
+
+    /// The same store for a file that another machine changes. [`Self::get`] and [`Self::swap`] fail
+    /// after `timeout`, and a network share is not read from its cache.
+    fn for_polling(&self, timeout: Duration) -> Arc<dyn BlockingStore>;
 
     /// See [`BlobStore::find_unknown_data`].
     fn find_unknown_data(&self) -> Result<Option<UnknownData>, Error>;
@@ -93,7 +98,7 @@ pub trait BlockingStore: fmt::Display + Send + Sync {
 impl BlobStore {
     /// Wraps the store in its blocking interface. That displays a URL without the final `/`.
     pub fn into_blocking(self) -> impl BlockingStore {
-        Blocking(self)
+        Blocking(self, None)
     }
 }
 
@@ -173,9 +178,23 @@ impl Drop for BlockingUpload {
     }
 }
 
-struct Blocking(BlobStore);
+/// A store, and the timeout of [`BlockingStore::for_polling`].
+struct Blocking(BlobStore, Option<Duration>);
 
 impl Blocking {
+    /// Runs a request for a small blob, within the timeout if there is one.
+    fn poll<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+        let Some(timeout) = self.1 else { return block_on(request) };
+        let began = Instant::now();
+        let result = block_on(async { tokio::time::timeout(timeout, request).await });
+
+        // A call on a local file cannot be cancelled, so its late result is discarded.
+        result.ok().filter(|_| began.elapsed() < timeout).unwrap_or_else(|| {
+            let reason = format!("no response within {}", GoDuration::from(timeout));
+            Err(Error::file(self.to_string())(io::Error::new(ErrorKind::TimedOut, reason)))
+        })
+    }
+
     /// Returns the blob to write to, after creating its directory if it is local.
     fn writable(&self, name: &str) -> Result<Blob, Error> {
         let blob = self.0.blob(name)?;
@@ -203,7 +222,11 @@ impl BlockingStore for Blocking {
     }
 
     fn child(&self, name: &str) -> Result<Arc<dyn BlockingStore>, Error> {
-        Ok(Arc::new(Self(self.0.child(name)?)))
+        Ok(Arc::new(Self(self.0.child(name)?, self.1)))
+    }
+
+    fn for_polling(&self, timeout: Duration) -> Arc<dyn BlockingStore> {
+        Arc::new(Self(self.0.clone(), Some(timeout)))
     }
 
     fn find_unknown_data(&self) -> Result<Option<UnknownData>, Error> {
@@ -239,7 +262,14 @@ impl BlockingStore for Blocking {
     }
 
     fn get(&self, name: &str) -> Result<Option<Version>, Error> {
-        block_on(self.0.blob(name)?.get())
+        let blob = self.0.blob(name)?;
+        self.poll(async {
+            // NFS checks whether a name still refers to the same file only when its directory is opened.
+            if let Some(directory) = self.1.and(blob.local_path()).and_then(Path::parent) {
+                drop(bounded(directory, |directory| fs::File::open(directory).map(drop)));
+            }
+            blob.get().await
+        })
     }
 
     fn put(&self, name: &str, content: Bytes) -> Result<(), Error> {
@@ -252,7 +282,7 @@ impl BlockingStore for Blocking {
         expected: Option<&Version>,
         content: Bytes,
     ) -> Result<Option<Version>, Error> {
-        block_on(self.writable(name)?.swap(expected, content))
+        self.poll(self.writable(name)?.swap(expected, content))
     }
 
     fn delete(&self, name: &str) -> Result<(), Error> {

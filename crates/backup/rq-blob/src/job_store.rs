@@ -1,6 +1,12 @@
 //! A [`BlockingStore`] whose operations are the steps of a job.
 
-use std::{fmt, ops::Range, path::Path, sync::Arc, time::SystemTime};
+use std::{
+    fmt,
+    ops::Range,
+    path::Path,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use bytes::Bytes;
 
@@ -34,6 +40,10 @@ impl BlockingStore for JobStore {
 
     fn child(&self, name: &str) -> Result<Arc<dyn BlockingStore>, Error> {
         Ok(self.job.observe(self.store.child(name)?))
+    }
+
+    fn for_polling(&self, timeout: Duration) -> Arc<dyn BlockingStore> {
+        self.job.observe(self.store.for_polling(timeout))
     }
 
     fn list(&self, prefix: &str, first: &str) -> Result<Vec<BlobInfo>, Error> {

@@ -5,7 +5,7 @@ use std::{
     ops::Range,
     path::Path,
     sync::{Arc, Mutex},
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 
 use bytes::Bytes;
@@ -78,6 +78,10 @@ impl BlockingStore for FaultyStore {
 
     fn child(&self, name: &str) -> Result<Arc<dyn BlockingStore>, Error> {
         Ok(Arc::new(Self { inner: self.inner.child(name)?, judge: Arc::clone(&self.judge) }))
+    }
+
+    fn for_polling(&self, timeout: Duration) -> Arc<dyn BlockingStore> {
+        Arc::new(Self { inner: self.inner.for_polling(timeout), judge: Arc::clone(&self.judge) })
     }
 
     fn find_unknown_data(&self) -> Result<Option<rq_blob::UnknownData>, Error> {
