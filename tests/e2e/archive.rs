@@ -219,7 +219,8 @@ fn a_restored_cluster_continues_the_archive_and_no_other_does() {
     assert_eq!(second.value("SELECT a FROM t"), "best");
     second.kill();
 
-    first.restart();
+    // Without -restore-from, no rebuild would lose the writes of this node, so it accepts them.
+    first.restart_with(&["-node-id", "1", "-archive", url]);
     wait(|| status(&first)["error"].is_string());
     rqctl(
         &format!("status --host {}", first.http_addr()),
@@ -340,7 +341,7 @@ fn google_and_azure_keep_archives_and_fence_former_writers() {
         // Large enough for a multipart upload.
         write(&first, "CREATE TABLE t (a, b); INSERT INTO t VALUES (0, randomblob(9000000))");
         write(&first, "CREATE TABLE u AS SELECT 'first' AS a");
-        // A frozen owner gives no sign of life.
+        // A frozen owner does not answer.
         first.process().signal(Signal::STOP);
         let second =
             start(archiving(url).flags(["-restore-from", url, "-archive-proof-interval", "2s"]));

@@ -63,7 +63,7 @@ impl Desk {
             .env("PATH", format!("{}:{}", self.name("bin"), env::var("PATH").unwrap()))
             .envs(["HOME", "TMPDIR"].map(|name| (name, self.directory.path())))
             .env("RQ_HOST", &self.hosts)
-            .envs([rq_tests::SHORT_HEARTBEAT])
+            .envs([rq_tests::SHORT_POLL])
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .spawn()

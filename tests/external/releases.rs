@@ -76,6 +76,15 @@ impl Release {
         let mut tar = Command::new("tar");
         tar.args(["--no-same-owner", "-xJf"]).arg(archive).arg("-C").arg(directory.path());
         tool(&mut tar).unwrap();
+
+        // A node on another site waits for four heartbeats of a crashed owner of release 0.12.0, which is 80 s.
+        for name in ["single", "rules"] {
+            let head = directory.path().join(name).join("archive/rq/head.json");
+            if let Ok(text) = fs::read_to_string(&head) {
+                let text = text.replace(r#""heartbeat_ms":20000"#, r#""heartbeat_ms":250"#);
+                fs::write(head, text).unwrap();
+            }
+        }
         directory
     }
 }

@@ -4,6 +4,7 @@
 //! The stored nodes have their addresses in their membership. Each test therefore runs in a network namespace of its
 //! own, where those ports are always free.
 
+mod archives;
 mod downgrades;
 mod replays;
 mod rolling;
@@ -14,6 +15,10 @@ use rq_tests::{Node, Process, binaries, cluster::Cluster, wait_until};
 use serde_json::Value;
 
 use self::{
+    archives::{
+        a_pending_claim_keeps_its_write, a_rebuild_respects_the_heartbeats_of_the_previous_release,
+        an_overtaken_claim_needs_a_release, an_owner_keeps_its_archive_through_an_upgrade_and_back,
+    },
     downgrades::{
         a_compatible_cluster_is_downgraded, a_compatible_node_is_downgraded,
         a_compatible_node_stops_after_a_missed_switch,
@@ -100,12 +105,15 @@ pub(super) fn suites() -> Vec<Suite> {
             backups_and_archives_restore, the_change_stream_continues, recorded_writes_are_undone,
             watched_databases_restore, recorded_migrations_are_undone, stored_maintenance_continues,
             a_stored_shrink_continues, a_compatible_node_stops_after_a_missed_switch,
-            local_times_and_wrong_results_are_replayed, a_pending_claim_keeps_its_write),
+            local_times_and_wrong_results_are_replayed, a_pending_claim_keeps_its_write,
+            an_overtaken_claim_needs_a_release),
         suites_of!("previous", FORMAT_11, need_previous_rqd:
             rolling_upgrade_under_load, mixed_versions_interoperate,
             errors_cross_between_the_releases, one_command_upgrades_the_cluster,
             a_downgraded_member_delays_the_new_rules, the_previous_release_refuses_the_new_rules,
-            a_compatible_node_is_downgraded, a_compatible_cluster_is_downgraded),
+            a_compatible_node_is_downgraded, a_compatible_cluster_is_downgraded,
+            a_rebuild_respects_the_heartbeats_of_the_previous_release,
+            an_owner_keeps_its_archive_through_an_upgrade_and_back),
         suites_of!("previous", RELEASE_0_11, need_previous_rqd: an_incomplete_upgrade_is_finished_first),
     ]
     .concat()
@@ -362,19 +370,6 @@ fn a_stored_shrink_continues(release: &Release) {
     rqctl(&["undo", expected["mistake"].as_str().unwrap()]);
     assert_eq!(Value::Array(node.rows("SELECT * FROM prices")), expected["prices"]);
     cluster.assert_equal_images();
-}
-
-/// The node was rebuilt from its archive, and has a write that waits for the takeover.
-fn a_pending_claim_keeps_its_write(release: &Release) {
-    let directory = release.data();
-    let data = directory.path().join("rules");
-    let archive = data.join("archive").display().to_string();
-    let node = Node::builder()
-        .addresses(&address(release.port + 82), &address(release.port + 83))
-        .flags(["-node-id=1", "-archive", &archive, "-restore-from", &archive])
-        .directory(&data.join("rebuilt"))
-        .start();
-    assert_recorded_results(&node, &data, "rebuilt");
 }
 
 /// The archive of the watcher restores, and continues from another path.

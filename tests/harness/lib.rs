@@ -31,7 +31,7 @@ pub use authority::Authority;
 pub use client::{Connection, Request, Response};
 pub use elections::{LONG_ELECTION_TIMEOUT, SHORT_ELECTION_TIMEOUT, use_default_election_timeout};
 pub use mount::{Mount, signal_process, wait_until};
-pub use node::{Node, NodeBuilder, SHORT_HEARTBEAT};
+pub use node::{Node, NodeBuilder, SHORT_POLL};
 pub use ports::{PortBlock, free_addresses};
 pub use process::{Process, peak_resident_bytes, resident_bytes};
 pub use random::Random;

@@ -18,8 +18,11 @@ use crate::{
     peak_resident_bytes, resident_bytes,
 };
 
-/// The variable with which the owner of an archive counts as dead after seconds, instead of more than a minute.
-pub const SHORT_HEARTBEAT: (&str, &str) = ("RQ_ARCHIVE_HEARTBEAT", "1s");
+/// The variable with which the owner of an archive counts as gone after 2.5 s, instead of 15 s.
+pub const SHORT_POLL: (&str, &str) = ("RQ_ARCHIVE_POLL", "500ms");
+
+/// The same for release 0.12.0, which the upgrade tests run.
+const SHORT_HEARTBEAT: (&str, &str) = ("RQ_ARCHIVE_HEARTBEAT", "1s");
 
 /// The line that a single node logs when it accepts writes.
 const READY_LINE: &str = "node HTTP API available at";
@@ -425,7 +428,7 @@ fn launch(builder: &NodeBuilder, http: &str, raft: &str, directory: &Path) -> Pr
     {
         command.env_remove(name);
     }
-    command.envs([SHORT_HEARTBEAT]);
+    command.envs([SHORT_POLL, SHORT_HEARTBEAT]);
     command.envs(builder.variables.iter().map(|(name, value)| (name, value)));
     Process::start_command(command)
 }

@@ -30,6 +30,7 @@ mod probe;
 mod rebuild;
 mod rebuilt;
 mod restore;
+mod restore_point;
 mod runtime_watchdog;
 mod setup;
 mod signals;
@@ -202,10 +203,6 @@ async fn shut_down(
     signals: &mut Signals,
 ) -> Result<(), String> {
     let is_failed = outcome.is_err();
-    if !is_failed && let Some(archive) = &running.archive {
-        archive::await_takeover(archive, &running.node, signals).await;
-    }
-
     let stopped = tokio::select! {
         stopped = running.stop(is_failed) => stopped,
         // A second signal exits on its own; one is enough if the node is already stopping because of a failure.

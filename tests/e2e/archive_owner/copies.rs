@@ -1,18 +1,20 @@
 //! What a node does with the archive if its data directory is a copy, or was moved.
 
-use rq_tests::{Node, SHORT_HEARTBEAT};
+use rq_tests::Node;
 
-use super::{RELEASE, archive_note, newest_notes, node, remove_signs_of_life};
+use super::{
+    RELEASE, archive_note, newest_notes, node, node_polling, remove_signs_of_life, status,
+};
 use crate::{desk::Desk, members::wait};
 
 /// Starts a node with the same settings on a copy of a data directory.
 fn start_copy(desk: &Desk, name: &str) -> Node {
-    node(desk).flags(["-node-id", "1"]).directory(&desk.path(name)).start()
+    node_polling(desk, "1s").flags(["-node-id", "1"]).directory(&desk.path(name)).start()
 }
 
 /// Starts a single node, archives a note, and copies its data directory after a crash.
-fn original_and_copy(desk: &Desk, heartbeat: &str) -> Node {
-    let builder = node(desk).flags(["-node-id", "1"]).variable(SHORT_HEARTBEAT.0, heartbeat);
+fn original_and_copy(desk: &Desk, interval: &str) -> Node {
+    let builder = node_polling(desk, interval).flags(["-node-id", "1"]);
     let mut original = builder.start();
     archive_note(&original, "old");
     original.kill();
@@ -27,10 +29,6 @@ fn add_unarchived_notes(node: &Node) {
     }
 }
 
-fn status(desk: &Desk, node: &Node) -> String {
-    desk.ok(&format!("rqctl status --host {}", node.http_addr()))
-}
-
 fn has_hold(desk: &Desk) -> bool {
     desk.ok("rqctl archive show archive").contains("before-rollback")
 }
@@ -38,7 +36,7 @@ fn has_hold(desk: &Desk) -> bool {
 #[test]
 fn a_copy_of_the_disk_never_takes_the_archive_of_a_running_node() {
     let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "2s");
+    let mut original = original_and_copy(&desk, "1s");
     original.restart();
     archive_note(&original, "real");
 
@@ -74,7 +72,7 @@ fn a_copy_of_the_disk_never_takes_the_archive_of_a_running_node() {
 #[test]
 fn a_release_returns_the_archive_from_a_copy_that_started_first() {
     let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "2s");
+    let mut original = original_and_copy(&desk, "1s");
     let mut copy = start_copy(&desk, "copy");
     archive_note(&copy, "test");
     original.restart();
@@ -89,7 +87,7 @@ fn a_release_returns_the_archive_from_a_copy_that_started_first() {
 #[test]
 fn a_restart_during_the_wait_does_not_hide_a_rollback() {
     let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "3s");
+    let mut original = original_and_copy(&desk, "2s");
     original.restart();
     archive_note(&original, "lost");
     original.kill();
@@ -107,7 +105,7 @@ fn a_restart_during_the_wait_does_not_hide_a_rollback() {
 #[test]
 fn writes_before_the_store_is_reachable_do_not_hide_a_rollback() {
     let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "2s");
+    let mut original = original_and_copy(&desk, "1s");
     original.restart();
     archive_note(&original, "lost");
     assert_eq!(original.stop(), 0);
@@ -122,9 +120,9 @@ fn writes_before_the_store_is_reachable_do_not_hide_a_rollback() {
 }
 
 #[test]
-fn an_outdated_copy_needs_a_release_if_the_writer_sends_no_heartbeats() {
+fn an_outdated_copy_needs_a_release_if_the_writer_shows_no_signs() {
     let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "2s");
+    let mut original = original_and_copy(&desk, "1s");
     original.restart();
     archive_note(&original, "real");
     assert_eq!(original.stop(), 0);
@@ -182,7 +180,7 @@ fn a_rollback_by_several_terms_in_the_same_directory_needs_no_release() {
 #[test]
 fn a_larger_cluster_of_an_earlier_term_places_the_hold_before_an_election_can_hide_it() {
     let desk = Desk::new();
-    let mut original = original_and_copy(&desk, "2s");
+    let mut original = original_and_copy(&desk, "1s");
     original.restart();
     node(&desk).flags(["-raft-non-voter", "-join", original.raft_addr()]).start().kill();
     original.kill();
@@ -234,9 +232,29 @@ fn a_moved_disk_waits_only_for_a_writer_that_may_still_run() {
 
     // After a crash, another directory continues without the operator.
     let desk = Desk::new();
-    drop(original_and_copy(&desk, "2s"));
+    drop(original_and_copy(&desk, "1s"));
     let copy = start_copy(&desk, "copy");
     archive_note(&copy, "new");
     assert_eq!(newest_notes(&desk), "old new");
     assert!(!has_hold(&desk));
+}
+
+#[test]
+fn a_takeover_that_the_store_has_interrupted_does_not_make_a_node_its_own_copy() {
+    let desk = Desk::new();
+    let mut original = original_and_copy(&desk, "500ms");
+    original.restart();
+    archive_note(&original, "real");
+    assert_eq!(original.stop(), 0);
+
+    // Each move changes the site, as a reboot does. The first claim fails after it has rewritten the head.
+    desk.ok(&format!("cp -a {} first", original.directory().display()));
+    desk.ok("mv archive/rq/sums sums; mkdir archive/rq/sums");
+    let mut first = start_copy(&desk, "first");
+    wait("the claim does not fail", || first.log().contains("rq/sums"));
+    first.kill();
+    desk.ok("rmdir archive/rq/sums; mv sums archive/rq/sums; cp -a first second");
+
+    archive_note(&start_copy(&desk, "second"), "resumed");
+    assert_eq!(newest_notes(&desk), "old real resumed");
 }

@@ -304,7 +304,7 @@ impl PageRun {
         if !self.variables.contains_key("RQ_PROFILE") {
             shell.env("RQ_HOST", self.address(1));
         }
-        shell.envs([rq_tests::SHORT_HEARTBEAT]).envs(&self.variables);
+        shell.envs([rq_tests::SHORT_POLL]).envs(&self.variables);
         shell
     }
 }

@@ -38,7 +38,7 @@ impl Workstation {
         shell.args(["-c", line]).current_dir(&self.0).stdin(Stdio::null()).env_clear();
         shell.env("PATH", std::env::join_paths(path).unwrap());
         shell.env("HOME", self.0.path()).env("TMPDIR", self.0.path());
-        shell.envs([rq_tests::SHORT_HEARTBEAT]);
+        shell.envs([rq_tests::SHORT_POLL]);
         shell
     }
 

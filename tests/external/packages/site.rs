@@ -143,10 +143,10 @@ impl Site {
     /// Puts the bucket's keys into a service's environment file on each host.
     pub(super) fn write_keys(&self, file: &str) {
         let [id, secret] = KEYS;
-        let (heartbeat, interval) = rq_tests::SHORT_HEARTBEAT;
+        let (poll, interval) = rq_tests::SHORT_POLL;
         let text = format!(
             "AWS_ACCESS_KEY_ID={id}\nAWS_SECRET_ACCESS_KEY='{secret}'\nAWS_REGION=us-east-1\n{}\n\
-             {heartbeat}={interval}\nRQD_FLAGS=\"{LONG_ELECTION_TIMEOUT}\"",
+             {poll}={interval}\nRQD_FLAGS=\"{LONG_ELECTION_TIMEOUT}\"",
             BUCKET_VARIABLES.replace(' ', "\n")
         );
         for machine in &self.machines {

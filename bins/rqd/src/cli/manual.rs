@@ -32,8 +32,8 @@ RQ_DETERMINISTIC_FUNCTIONS=NAMES
     more names for -deterministic-functions
 RQ_ARCHIVE_GIVE_UP=POINT
     confirm that -archive-at gives up an earlier rebuild, whose newest restore point this is
-RQ_ARCHIVE_HEARTBEAT=DURATION
-    how often the owner of an archive shows that it is alive, from 1s to 1h; the default is 20s",
+RQ_ARCHIVE_POLL=DURATION
+    how often the owner of an archive looks for a challenge, from 200ms to 1h; the default is 3s",
     ),
     (
         "FILES",

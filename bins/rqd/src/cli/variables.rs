@@ -17,8 +17,8 @@ pub(crate) const HTTP_ALLOW_HOST: &str = "RQ_HTTP_ALLOW_HOST";
 pub(crate) const DETERMINISTIC_FUNCTIONS: &str = "RQ_DETERMINISTIC_FUNCTIONS";
 /// Confirms that `-archive-at` gives up the restore points up to the one that it names.
 pub(crate) const ARCHIVE_GIVE_UP: &str = "RQ_ARCHIVE_GIVE_UP";
-/// The interval at which the owner of an archive shows that it is alive.
-pub(crate) const ARCHIVE_HEARTBEAT: &str = "RQ_ARCHIVE_HEARTBEAT";
+/// The interval at which the owner of an archive looks for challenges.
+pub(crate) const ARCHIVE_POLL: &str = "RQ_ARCHIVE_POLL";
 
 /// The values of the variables.
 #[derive(Clone, Debug, Default)]
@@ -35,8 +35,8 @@ pub struct Variables {
     pub(crate) deterministic_functions: String,
     /// [`ARCHIVE_GIVE_UP`].
     pub(crate) archive_give_up: String,
-    /// [`ARCHIVE_HEARTBEAT`].
-    pub(crate) archive_heartbeat: String,
+    /// [`ARCHIVE_POLL`].
+    pub(crate) archive_poll: String,
     /// The names of the boolean variables whose value is neither true nor false.
     pub(crate) invalid: Vec<&'static str>,
 }
@@ -60,7 +60,7 @@ impl Variables {
             http_allow_host: lookup(HTTP_ALLOW_HOST).unwrap_or_default(),
             deterministic_functions: lookup(DETERMINISTIC_FUNCTIONS).unwrap_or_default(),
             archive_give_up: lookup(ARCHIVE_GIVE_UP).unwrap_or_default(),
-            archive_heartbeat: lookup(ARCHIVE_HEARTBEAT).unwrap_or_default(),
+            archive_poll: lookup(ARCHIVE_POLL).unwrap_or_default(),
             invalid,
         }
     }

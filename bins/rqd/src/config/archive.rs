@@ -2,15 +2,15 @@
 
 use std::{ops::RangeInclusive, path::Path, time::Duration};
 
-use rq_archive::{Archive, At, HEARTBEAT_INTERVAL, Settings, Tiers};
+use rq_archive::{Archive, At, OWNER_POLL_INTERVAL, Settings, Tiers};
 use rq_blob::encryption::{Identities, Recipients, is_named_as_encrypted};
 use rq_text::duration::{GoDuration, ambiguous_minutes};
 
 use super::{ConfigError, duration_or_never};
-use crate::cli::{Cli, variables::ARCHIVE_HEARTBEAT};
+use crate::cli::{Cli, variables::ARCHIVE_POLL};
 
-/// The valid intervals between heartbeats.
-const HEARTBEAT_RANGE: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(1);
+/// The valid intervals at which an owner looks for challenges.
+const POLL_RANGE: RangeInclusive<Duration> = Duration::from_millis(200)..=Duration::from_hours(1);
 
 /// The node's archive settings.
 #[derive(Clone, Debug)]
@@ -35,14 +35,14 @@ pub struct ArchiveConfig {
     pub identities: Identities,
 }
 
-fn heartbeat_interval(text: &str) -> Result<Duration, ConfigError> {
+fn poll_interval(text: &str) -> Result<Duration, ConfigError> {
     if text.is_empty() {
-        return Ok(HEARTBEAT_INTERVAL);
+        return Ok(OWNER_POLL_INTERVAL);
     }
     let interval = text.parse::<GoDuration>().ok().and_then(|parsed| parsed.positive());
-    interval.filter(|interval| HEARTBEAT_RANGE.contains(interval)).ok_or_else(|| {
+    interval.filter(|interval| POLL_RANGE.contains(interval)).ok_or_else(|| {
         ConfigError::fatal(format!(
-            "the environment variable {ARCHIVE_HEARTBEAT} must be a duration from 1s to 1h, such as 20s"
+            "the environment variable {ARCHIVE_POLL} must be a duration from 200ms to 1h, such as 3s"
         ))
     })
 }
@@ -93,7 +93,7 @@ impl ArchiveConfig {
                     "archive-proof-interval",
                     own.archive_proof_interval,
                 )?,
-                heartbeat_interval: heartbeat_interval(&cli.variables.archive_heartbeat)?,
+                poll_interval: poll_interval(&cli.variables.archive_poll)?,
                 spool_bytes: if own.limit_archive_bytes == 0 {
                     u64::MAX
                 } else {

@@ -5,7 +5,7 @@ mod source;
 
 use std::{fs, path::Path, sync::Arc, time::Duration};
 
-use rq_archive::{ClaimState, OwnerPosition, Service, Status};
+use rq_archive::{OwnerPosition, Service, Status};
 use rq_blob::AtomicFile;
 use rq_http::NodeSlot;
 use rq_node::{ArchiveComparison, MissingWrites, Node, Predecessor};
@@ -13,15 +13,13 @@ use serde_json::json;
 use tokio::{runtime::Handle, time::Instant};
 
 use self::source::ArchiveSource;
-use super::signals::Signals;
 use crate::config::Config;
 
-/// How long a shutdown waits for the archive's head, without which nothing is lost.
+/// How long a shutdown waits for the archive's head and for the announcement of its stop, without which nothing is lost.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long a shutdown waits for a pending takeover of the archive, and how often it checks.
-const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(120);
-const TAKEOVER_POLL: Duration = Duration::from_millis(100);
+/// The time that a shutdown has for the archive even if running requests have used up theirs.
+const STOP_TIME_MIN: Duration = Duration::from_secs(1);
 
 /// The file in the data directory that tells `rqctl recover` where the archive is.
 const URL_FILE: &str = "raft/archive.url";
@@ -30,8 +28,8 @@ const URL_FILE: &str = "raft/archive.url";
 /// outage of the store.
 const REFUSAL_FILE: &str = "raft/archive.refusal";
 
-/// The file in the data directory in which a single node remembers that it may be a copy of the archive's writer.
-const SUSPICION_FILE: &str = "raft/archive.suspicion";
+/// The directory in the data directory in which the archive's service keeps its own files.
+const STATE_DIRECTORY: &str = "raft";
 
 /// How long after the start of the node applications wait for a store that does not respond.
 const COMPARISON_TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,7 +38,7 @@ const COMPARISON_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc<Service>> {
     let archive = config.archive.write.clone()?;
 
-    // A refusal of writes or a suspicion from before the restart still holds, unless the archive is another one.
+    // A refusal or a suspicion from before the restart still holds, unless the archive is another one.
     let url = archive.to_string();
     let url_file = config.data_directory.join(URL_FILE);
     let refusal_file = config.data_directory.join(REFUSAL_FILE);
@@ -48,7 +46,7 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
         node.refuse_writes(fs::read_to_string(&refusal_file).ok().as_deref());
     } else {
         drop(fs::remove_file(&refusal_file));
-        drop(fs::remove_file(config.data_directory.join(SUSPICION_FILE)));
+        rq_archive::forget_archive(&config.data_directory.join(STATE_DIRECTORY));
     }
     write_note(&url_file, &url);
 
@@ -58,6 +56,7 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
         runtime: Handle::current(),
         data_directory: config.data_directory.clone(),
         refusal_file,
+        is_restored_from_archive: config.archive.continues_source(),
     };
     let settings = config.archive.settings.clone();
     let service = Arc::new(Service::start(archive, Arc::new(source), settings));
@@ -128,44 +127,34 @@ pub(super) fn predecessor(OwnerPosition { cluster, index, term }: OwnerPosition)
     Predecessor { cluster, term, index }
 }
 
-/// Delays the stop of a rebuilt single node until it has taken the archive over, if it has accepted
-/// writes. Its disk may be as temporary as that of its predecessor.
-pub(super) async fn await_takeover(service: &Service, node: &Node, signals: &Signals) {
-    let is_pending = || service.status().claim == Some(ClaimState::Pending);
-    let has_writes = service.status().restored_change.is_some_and(|it| node.last_change() > it);
-    if !(is_pending() && has_writes && node.is_alone()) {
-        return;
-    }
-
-    tracing::warn!(
-        component = "archive",
-        "waiting to take the archive over, because it lacks the writes since the rebuild; a second signal stops at once"
-    );
-    signals.extend_stop_time(TAKEOVER_TIMEOUT);
-    let deadline = Instant::now() + TAKEOVER_TIMEOUT;
-    while is_pending() && Instant::now() < deadline {
-        tokio::time::sleep(TAKEOVER_POLL).await;
-    }
-    if service.status().claim.is_none() {
-        let time_left = deadline.saturating_duration_since(Instant::now());
-        node.wait_archived(node.applied_index(), time_left).await;
-    }
-}
-
 /// Archives the last writes, if this node is still the leader, and stops.
 pub(super) async fn stop(service: &Arc<Service>, node: &Node, deadline: Instant) {
+    let deadline = deadline.max(Instant::now() + STOP_TIME_MIN);
     let time_left = || deadline.saturating_duration_since(Instant::now());
-    if node.leading_term().is_some() && !node.wait_archived(node.applied_index(), time_left()).await
-    {
+    let is_archived = node.leading_term().is_none()
+        || node.wait_archived(node.applied_index(), time_left()).await;
+    if !is_archived {
         tracing::warn!(
             component = "archive",
             "the last writes are not archived yet: keep the data directories until a leader has archived them"
         );
     }
 
-    // Closing writes the archive's head, and blocks meanwhile.
+    // An upload that is still in progress must not follow the announcement.
+    let announces_stop = is_archived && node.is_alone();
     let closing = Arc::clone(service);
-    let timeout = time_left().min(CLOSE_TIMEOUT);
-    drop(tokio::task::spawn_blocking(move || closing.close(timeout)).await);
+    let closed_by = Instant::now() + time_left().min(CLOSE_TIMEOUT);
+    let close = tokio::task::spawn_blocking(move || {
+        closing.close(closed_by.saturating_duration_since(Instant::now()));
+        !announces_stop
+            || closing.announce_stop(closed_by.saturating_duration_since(Instant::now()))
+    });
+    let is_closed = matches!(tokio::time::timeout_at(closed_by, close).await, Ok(Ok(true)));
+    if announces_stop && !is_closed {
+        tracing::warn!(
+            component = "archive",
+            "the stop was not recorded in the archive in time, so a successor treats it as a crash"
+        );
+    }
     service.stop();
 }

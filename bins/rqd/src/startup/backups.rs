@@ -114,7 +114,7 @@ impl Database for BackupSource {
     fn restored_from(&self) -> Option<RestoreSource> {
         // Another node may have restored first, and from another source.
         let has_restored = self.0.counters()["store"]["num_auto_restores"] > 0;
-        if has_restored { super::restore::SOURCE.get().cloned() } else { None }
+        if has_restored { super::restore::source() } else { None }
     }
 
     fn reports_damage(&self) -> bool {

@@ -6,7 +6,7 @@ use rq_discovery::DiscoverySource;
 use rq_otlp::{Collector, NodeIdentity};
 use rq_security::{ClusterSecret, ServerTls};
 
-use super::{backups, changes, cluster, discovery, extensions, rebuild, restore};
+use super::{backups, changes, cluster, discovery, extensions, restore, restore_point};
 use crate::config::{Config, Forming, HostPort};
 
 /// Returns all errors that would prevent the start of a new node, and logs the warnings.
@@ -17,7 +17,7 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
         Err(error) => return vec![format!("cannot start threads: {error}")],
     };
     // The calls of an archive must not run inside a runtime.
-    let rebuild = rebuild::check(config);
+    let rebuild = restore_point::check(config);
     let _entered = runtime.enter();
     for warning in &config.warnings {
         tracing::warn!("{warning}");

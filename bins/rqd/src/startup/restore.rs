@@ -13,31 +13,33 @@ use std::{
     fs,
     path::Path,
     pin::pin,
-    sync::{Arc, OnceLock},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use futures_util::future::BoxFuture;
-use rq_archive::{Archive, Catalog, OwnerPosition, Pace, Rebuild, Service};
+use rq_archive::{Archive, Head, OwnerPosition, Pace, Service, Takeover};
 use rq_backup::{RestoreConfig, RestoreSource};
 use rq_http::NodeSlot;
 use rq_node::{Node, Predecessor, RecoveryBase, ReplacementError, ScratchFile};
+use rq_sync::lock;
 use serde_json::json;
 
 use super::{
     ErrorChain,
-    rebuild::{self, Continuation},
+    rebuild::{Rebuild, is_owner},
+    restore_point::{Choice, choose},
 };
 use crate::config::{ArchiveConfig, Config, Forming};
 
 /// How often an empty node checks whether its cluster needs the restore.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long such a node waits to catch up before it checks again.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What this process has downloaded for the restore, if its origin is known.
-pub(super) static SOURCE: OnceLock<RestoreSource> = OnceLock::new();
+static SOURCE: Mutex<Option<RestoreSource>> = Mutex::new(None);
 
 /// The part of a restore that runs while the node forms or joins its cluster. An error stops the node.
 pub(super) type RestoreTask = BoxFuture<'static, Result<(), String>>;
@@ -52,17 +54,28 @@ struct Restore {
     /// Whether the node continues with an empty database if the restore fails.
     continue_on_failure: bool,
     /// Set if this cluster will continue writing to the source archive.
-    continues: Option<Continuation>,
+    continues: Option<Rebuild>,
 }
 
 /// The outcome of reading an archive.
-enum Fetched {
-    /// The point was restored into a file.
-    Point(Box<Catalog>, Rebuild),
-    /// The archive has no point that is safe to restore automatically, for this reason.
-    Unsafe(String),
-    /// `-archive-at` needs a confirmation, for this reason.
-    Unconfirmed(String),
+struct Fetched {
+    /// A point has been restored into a file.
+    choice: Choice,
+    head: Option<Head>,
+    /// Set if the cluster must take the archive over.
+    takeover: Option<Takeover>,
+}
+
+/// See [`SOURCE`].
+pub(super) fn source() -> Option<RestoreSource> {
+    lock(&SOURCE).clone()
+}
+
+/// Records that the download is this point of an archive.
+fn record_source(head: Option<&Head>, txid: Option<u64>) {
+    let position = head.zip(txid).and_then(|(head, txid)| head.covered_position(txid));
+    *lock(&SOURCE) = position
+        .map(|OwnerPosition { cluster, index, .. }| RestoreSource::Archive { cluster, index });
 }
 
 /// Reads the configuration, if there is one.
@@ -224,7 +237,7 @@ async fn restore_unless_peers_have_data(
 }
 
 /// Whether the database is known to have been written. It is unreadable while it is being replaced.
-fn has_data(node: &Node) -> bool {
+pub(super) fn has_data(node: &Node) -> bool {
     !node.is_untouched().unwrap_or(true)
 }
 
@@ -268,83 +281,83 @@ async fn from_archive(
     if !node.is_untouched().map_err(|error| error.to_string())? {
         return skip("this node has data");
     }
-    let is_own = config.archive.continues_source();
     let failed = |error| format!("failed to restore into {}: {error}", directory.display());
     fs::create_dir_all(&directory).map_err(failed)?;
-    let at = config.archive.at;
     let path = directory.join("database");
     let fetching = {
         let (source, settings, path) = (archive.clone(), config.archive.clone(), path.clone());
-        tokio::task::spawn_blocking(move || fetch_point(&source, &settings, &path))
+        let service = service.filter(|_| settings.continues_source());
+        let cluster = node.cluster_id().unwrap_or_default();
+        tokio::task::spawn_blocking(move || {
+            fetch_point(&source, &settings, service.as_deref(), &cluster, &path)
+        })
     };
-    match fetching.await.map_err(|error| error.to_string())? {
-        Ok(Fetched::Unsafe(objection)) => {
-            Ok(Some(Restore::refused(node, format!("{archive}: {objection}"))))
+    let Fetched { choice, head, takeover } = fetching
+        .await
+        .map_err(|error| error.to_string())?
+        .map_err(|error| format!("failed to restore from {archive}: {error}"))?;
+
+    let file = node.scratch_file();
+    let txid = match choice {
+        Choice::Unsafe(objection) => {
+            return Ok(Some(Restore::refused(node, format!("{archive}: {objection}"))));
         }
-        Ok(Fetched::Unconfirmed(reason)) => {
-            Err(format!("refusing to restore from {archive}: {reason}"))
+        Choice::Unconfirmed(reason) => {
+            return Err(format!("refusing to restore from {archive}: {reason}"));
         }
-        Ok(Fetched::Point(catalog, rebuild)) => {
-            let file = node.scratch_file();
+        Choice::Nothing if takeover.is_none() => return skip("nothing is archived yet"),
+        Choice::Nothing => None,
+        Choice::Point(plan) => {
             fs::rename(path, file.path()).map_err(failed)?;
-            remove_interrupted(node);
-            if let Some(OwnerPosition { cluster, index, .. }) =
-                catalog.head.as_ref().and_then(|head| head.covered_position(rebuild.restored_from))
-            {
-                SOURCE.get_or_init(|| RestoreSource::Archive { cluster, index });
-            }
-            let service = if is_own { service } else { None };
-            Ok(Some(Restore {
-                objection: None,
-                file,
-                continue_on_failure: false,
-                is_chosen: at.is_some(),
-                continues: service.map(|service| Continuation { service, catalog, rebuild }),
-            }))
+            Some(plan.point.txid)
         }
-        // An empty archive is allowed, so that the same flags work for the very first start.
-        Err(rq_archive::Error::Empty) if is_own && at.is_none() => skip("nothing is archived yet"),
-        Err(error) => Err(format!("failed to restore from {archive}: {error}")),
-    }
+    };
+    remove_interrupted(node);
+    record_source(head.as_ref(), txid);
+    let config = config.archive.clone();
+    Ok(Some(Restore {
+        objection: None,
+        file,
+        continue_on_failure: false,
+        is_chosen: config.at.is_some(),
+        continues: takeover.map(|takeover| Rebuild { takeover, config, head, txid }),
+    }))
 }
 
-/// Chooses the restore point, and restores it to `path`. Blocks.
+/// Chooses the restore point, and restores it to `path`. Meanwhile the `service` challenges the owner. Blocks.
 fn fetch_point(
     source: &Archive,
     config: &ArchiveConfig,
+    service: Option<&Service>,
+    cluster: &str,
     path: &Path,
 ) -> Result<Fetched, rq_archive::Error> {
-    // Read this before the listing, so that any write that the restore misses counts as a sign of life.
-    let activity = if config.continues_source() { source.owner_activity()? } else { None };
     let mut catalog = source.catalog()?;
-    if catalog.highest() == 0
-        && let Some(data) = source.find_unknown_data()?
-    {
-        return Ok(Fetched::Unsafe(format!("nothing is archived there, but {data}")));
-    }
+    let choice = choose(config, &mut catalog, cluster)?;
 
-    let plan = catalog.plan(config.at.unwrap_or_default())?;
-    let point = plan.point;
-    if config.at.is_none()
-        && let Some(objection) = catalog.restore_objection(&plan)?
-    {
-        return Ok(Fetched::Unsafe(format!("{objection}. Choose one with -archive-at")));
-    }
-    if let Some(reason) = rebuild::forgotten_target(config, &mut catalog, point.txid)? {
-        return Ok(Fetched::Unconfirmed(reason));
-    }
+    // An owner may have crashed before its first restore point.
+    let has_other_owner =
+        catalog.head.as_ref().is_some_and(|head| !head.released) && !is_owner(&catalog, cluster);
+    let needs_takeover = match choice {
+        Choice::Point(_) => true,
+        Choice::Nothing => has_other_owner,
+        Choice::Unsafe(_) | Choice::Unconfirmed(_) => false,
+    };
+    let takeover = service.filter(|_| needs_takeover).map(Service::begin_takeover);
 
-    if let Some(warning) = plan.warning() {
-        tracing::warn!(component = "archive", "{warning}");
+    if let Choice::Point(plan) = &choice {
+        if let Some(warning) = plan.warning() {
+            tracing::warn!(component = "archive", "{warning}");
+        }
+        tracing::info!(
+            component = "archive",
+            "restoring {} from {source}: {} to download",
+            plan.point,
+            rq_http::friendly_bytes(plan.bytes())
+        );
+        catalog.restore(plan.point.txid, path, Pace::Fast, &mut drop)?;
     }
-    tracing::info!(
-        component = "archive",
-        "restoring {point} from {source}: {} to download",
-        rq_http::friendly_bytes(plan.bytes())
-    );
-    catalog.restore(point.txid, path, Pace::Fast, &mut drop)?;
-    let target = config.at.is_some().then(|| config.at_text.clone());
-    Ok(Fetched::Point(Box::new(catalog), Rebuild { restored_from: point.txid, target, activity }))
+    Ok(Fetched { choice, head: catalog.head, takeover })
 }
 
 /// Downloads the backup, unless this node's database already has data.
@@ -376,9 +389,7 @@ async fn fetch(
                 rq_http::friendly_bytes(bytes),
                 began.elapsed()
             );
-            if let Some(source) = downloaded.source {
-                SOURCE.get_or_init(|| source);
-            }
+            *lock(&SOURCE) = downloaded.source;
             let file = if downloaded.is_sql_dump { run_dump(file, node).await? } else { file };
             let objection = find_objection(&config, file.path()).await?;
             Ok(Some(Restore {
@@ -465,35 +476,37 @@ impl Restore {
     /// # Errors
     /// The backup is unusable. Continuing would let applications write to an empty database, which would then be backed
     /// up.
-    async fn run(self, node: Node) -> Result<(), String> {
+    async fn run(mut self, node: Node) -> Result<(), String> {
         if let Some(objection) = self.objection {
             if must_restore(&node).await {
                 return Err(format!("refusing to restore: {objection}"));
             }
             return Ok(());
         }
+        if let Some(rebuild) = self.continues.take() {
+            let taking_over = Box::pin(rebuild.take_over(&node, self.file.path()));
+            let Some(rebuild) = taking_over.await? else { return Ok(()) };
+            if rebuild.txid.is_none() {
+                end_restore(&node);
+                return Ok(());
+            }
+            record_source(rebuild.head.as_ref(), rebuild.txid);
+            self.continues = Some(rebuild);
+        }
+
         // The load reports a file that cannot be read.
         for missing in rq_node::missing_in_schema(self.file.path()).unwrap_or_default() {
             tracing::warn!("auto-restore: {missing}");
         }
-        if let Some(continuation) = &self.continues {
-            if !must_restore(&node).await {
-                return Ok(());
-            }
-            continuation.claim().await?;
-        }
         match node.begin_with(self.file).await {
             Ok(true) => {
-                if let Some(continuation) = &self.continues {
-                    continuation.service.record_restore(node.last_change());
-                }
                 end_restore(&node);
                 tracing::info!("auto-restore: the backup is in place");
                 if self.is_chosen {
                     node.record_restore().await;
                 }
-                if let Some(continuation) = &self.continues {
-                    continuation.record_inheritance(&node);
+                if let Some(rebuild) = &self.continues {
+                    rebuild.record_inheritance(&node);
                 }
             }
             Ok(false) => skip_restore(&node),
@@ -511,7 +524,7 @@ impl Restore {
 }
 
 /// Returns true once this node leads an empty cluster, or false once the cluster has data.
-async fn must_restore(node: &Node) -> bool {
+pub(super) async fn must_restore(node: &Node) -> bool {
     loop {
         // A new leader may not have applied the entries of earlier terms yet.
         let is_current_leader = node.is_leader() && node.sync(SYNC_TIMEOUT).await.is_ok();

@@ -9,7 +9,6 @@
 
 use std::{
     io::{self, IsTerminal as _},
-    sync::{Arc, OnceLock},
     thread,
     time::Duration,
 };
@@ -38,8 +37,6 @@ const FORCED_EXIT_CODE: i32 = 1;
 /// Notifies the node of the first signal. The stop deadline and the exit on a second signal work without the node.
 pub(crate) struct Signals {
     has_arrived: watch::Receiver<bool>,
-    /// See [`Self::extend_stop_time`].
-    extra_time: Arc<OnceLock<Duration>>,
 }
 
 impl Signals {
@@ -60,17 +57,10 @@ impl Signals {
             }
         };
         let (arrived, has_arrived) = watch::channel(false);
-        let extra_time = Arc::default();
-        let extension = Arc::clone(&extra_time);
         thread::Builder::new()
             .name("signals".to_owned())
-            .spawn(move || exit_on_signal(&runtime, caught, &arrived, stop_time, &extension))?;
-        Ok(Self { has_arrived, extra_time })
-    }
-
-    /// Gives the stop more time, once.
-    pub(crate) fn extend_stop_time(&self, extra_time: Duration) {
-        self.extra_time.get_or_init(|| extra_time);
+            .spawn(move || exit_on_signal(&runtime, caught, &arrived, stop_time))?;
+        Ok(Self { has_arrived })
     }
 
     /// Whether a stop signal has arrived.
@@ -93,15 +83,12 @@ fn exit_on_signal(
     mut caught: SignalStreams,
     arrived: &watch::Sender<bool>,
     stop_time: Duration,
-    extra_time: &OnceLock<Duration>,
 ) -> ! {
     let first = runtime.block_on(caught.next());
     // Log before notifying the node, so that this line precedes its shutdown messages.
     tracing::info!("received signal {first:?}");
     arrived.send_replace(true);
-    let mut await_second = |time| runtime.block_on(async { timeout(time, caught.next()).await });
-    let second = await_second(stop_time)
-        .or_else(|_| await_second(extra_time.get().copied().unwrap_or_default()));
+    let second = runtime.block_on(async { timeout(stop_time, caught.next()).await });
     let code = match second {
         Ok(name) => {
             tracing::warn!("received signal {name:?} during shutdown, exiting immediately");

@@ -19,7 +19,7 @@ const SKEW_MAX: SignedDuration = SignedDuration::from_secs(5);
 const MISDATED_PERIODS_MAX: usize = 32;
 
 /// The directory of [`PROBE`] and of the head.
-pub(crate) const METADATA_DIRECTORY: &str = "rq";
+const METADATA_DIRECTORY: &str = "rq";
 /// An empty file, which is written to learn the store's time.
 const PROBE: &str = "rq/clock";
 
@@ -152,7 +152,7 @@ impl Catalog {
 
 impl Archive {
     /// The time that the store gives a file which is written now.
-    pub(crate) fn store_time(&self) -> Result<Timestamp, Error> {
+    fn store_time(&self) -> Result<Timestamp, Error> {
         // A full store must still be pruned. The time of its last write will do for that.
         let written = self.store.put(PROBE, Bytes::new());
         let files = self.store.list(METADATA_DIRECTORY, "")?;

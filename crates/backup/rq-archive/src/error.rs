@@ -62,7 +62,7 @@ pub enum Error {
         "it is the archive of {0}. Use a different location, or continue it with rqctl archive release once this database has its data; for a cluster, rqctl status compares the two"
     )]
     Foreign(String),
-    /// A rebuilt or copied cluster may not take the archive over yet.
+    /// A contender may not take the archive over yet.
     #[error("{0}")]
     ClaimPending(String),
     /// A plain file is much smaller than the newest point.

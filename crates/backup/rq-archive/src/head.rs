@@ -1,11 +1,18 @@
 //! `rq/head.json`: the owner of the archive, and its newest restore point.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use rq_blob::Version;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Archive, Error, File, archive::Layout, lineage::Lineage, provenance::Author, timeline::Fork,
+    Archive, Error, File,
+    archive::Layout,
+    lineage::Lineage,
+    ownership::rules::{Signs, Tenure},
+    provenance::Author,
+    timeline::{Fork, next_base},
 };
 
 pub(crate) const HEAD: &str = "rq/head.json";
@@ -15,6 +22,7 @@ const FORMAT: u32 = 1;
 pub(crate) const FORMAT_ENCRYPTED: u32 = 2;
 /// The head is rewritten often, so it must stay small.
 const GAPS_MAX: usize = 32;
+const FORKS_MAX: usize = 32;
 
 /// The owner of the archive, and its newest restore point.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,20 +33,25 @@ pub struct Head {
     pub owner: String,
     /// Whether another cluster or file may take the archive over.
     pub released: bool,
-    /// The interval between the owner's heartbeats. A plain file sends none, nor does a release before 0.12.0, which drops
-    /// this field when it claims the archive.
+    /// The interval at which the owner looks for challenges. A plain file answers none, nor does a release before
+    /// 0.13.0, which drops this field when it claims the archive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) heartbeat_ms: Option<u64>,
-    /// The rebuilt cluster that has fenced the owner, until it has become the owner itself.
+    pub(crate) poll_ms: Option<u32>,
+    /// The interval between the heartbeats of an owner that runs release 0.12.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) successor: Option<String>,
+    pub(crate) heartbeat_ms: Option<u32>,
+    /// When a rebuilt cluster has fenced the writer, until the next claim.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) fenced: Option<Timestamp>,
     /// The Raft term of the writer; `None` for a plain file.
     pub(crate) term: Option<u64>,
     /// When the writing process started, and when it took the archive over. Together they identify a writer.
     pub(crate) process: Timestamp,
     pub(crate) claimed: Timestamp,
-    /// Where that process runs. A plain file records none, nor does a release before 0.12.0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// Where that process runs. A plain file records none, nor does a release before 0.12.0. That release
+    /// must not find the field, or it would wait for heartbeats after a downgrade.
+    #[serde(default, rename = "writer_site", alias = "site")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) site: Option<Site>,
     /// The last txid before the current timeline.
     pub(crate) line_after: u64,
@@ -122,9 +135,14 @@ pub struct OwnerPosition {
 }
 
 impl Head {
+    /// The ID of the cluster that owns the archive, if a cluster does.
+    pub fn cluster(&self) -> Option<&str> {
+        self.owner.strip_prefix("cluster ")
+    }
+
     /// The position of a point, if a cluster owns the archive.
     pub fn position(&self, txid: u64) -> Option<OwnerPosition> {
-        let cluster = self.owner.strip_prefix("cluster ")?.to_owned();
+        let cluster = self.cluster()?.to_owned();
         Some(OwnerPosition { cluster, index: self.index_of(txid).unwrap_or(0), term: self.term? })
     }
 
@@ -144,8 +162,9 @@ impl Head {
             layout,
             owner: "another program".to_owned(),
             released: true,
+            poll_ms: None,
             heartbeat_ms: None,
-            successor: None,
+            fenced: None,
             term: None,
             process: Timestamp::UNIX_EPOCH,
             claimed: Timestamp::UNIX_EPOCH,
@@ -168,6 +187,40 @@ impl Head {
             former_author: None,
             lineage: Lineage::default(),
         }
+    }
+
+    /// What the rules of ownership need to know.
+    pub(crate) fn tenure(&self) -> Tenure<'_> {
+        let duration = |milliseconds: u32| Duration::from_millis(milliseconds.into());
+        let signs = match (self.poll_ms, self.heartbeat_ms) {
+            (Some(interval), _) => Signs::Answers(duration(interval)),
+            (None, Some(interval)) => Signs::Heartbeats(duration(interval)),
+            (None, None) => Signs::None,
+        };
+        Tenure {
+            owner: &self.owner,
+            is_released: self.released,
+            process: self.process,
+            claimed: self.claimed,
+            signs,
+        }
+    }
+
+    /// Checks that a writer with the keys of `archive` would not add plain files to encrypted ones.
+    pub(crate) fn require_encryption(&self, archive: &Archive) -> Result<(), Error> {
+        match self.format == FORMAT_ENCRYPTED && archive.recipients.is_empty() {
+            true => Err(Error::Unencrypted),
+            false => Ok(()),
+        }
+    }
+
+    /// Begins a timeline after the txid `highest`, with the database of the point `restored_from` if that is known.
+    pub(crate) fn begin_timeline(&mut self, highest: u64, restored_from: Option<u64>) {
+        let base = next_base(highest);
+        (self.line_after, self.base) = (highest, base);
+        self.forks.retain(|fork| fork.base < base);
+        self.forks.extend(restored_from.map(|from| Fork { base, from }));
+        self.forks.drain(..self.forks.len().saturating_sub(FORKS_MAX));
     }
 
     /// The author of the newest point, which has this txid. Releases before 0.7.0 recorded none.
@@ -229,6 +282,7 @@ impl crate::Catalog {
         let version = self.archive.swap(HEAD, self.version.as_ref(), &released)?;
         // From now on the writer acknowledges nothing, so this second check is final.
         require_idle()
-            .or_else(|error| self.archive.swap(HEAD, Some(&version), &head).and(Err(error)))
+            .or_else(|error| self.archive.swap(HEAD, Some(&version), &head).and(Err(error)))?;
+        self.clear_mark()
     }
 }

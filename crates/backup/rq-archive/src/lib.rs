@@ -32,8 +32,8 @@
 //!   of a chain.
 //! - The writer replaces the [`Head`] by compare-and-swap, after at most ten files. It reports a write as archived only
 //!   if it still owned the head after uploading it, so the next writer's listing includes that write.
-//! - An archive passes to a rebuilt cluster without a release only if its owner has not run since the restore began
-//!   (`succession`, `service::ownership`).
+//! - A rebuilt cluster loads its database only once the head names it, and takes the archive without a release only
+//!   from an owner that has stopped, or does not answer (`ownership`).
 //! - A file of a higher level is uploaded only after the head has reached the file's last txid.
 //! - The point at which a file begins is kept as long as the file. So a file that no chain reaches indicates a [`Loss`].
 //!
@@ -50,6 +50,7 @@ mod head;
 mod lineage;
 mod ltx;
 mod newest;
+mod ownership;
 mod provenance;
 mod prune;
 mod restore;
@@ -67,22 +68,28 @@ pub use catalog::{Catalog, Loss, Plan, Point};
 pub use error::Error;
 pub use follow::Mirror;
 pub use head::{Gap, Head, OwnerPosition, Site};
+pub use ownership::{
+    poller::{OwnerCheck, OwnerState},
+    rules::OWNER_POLL_INTERVAL,
+};
 pub use provenance::FileCopy;
 pub use prune::Hold;
 pub use restore::Pace;
 pub use search::{Found, find_last};
 pub use service::{
     Database, DatabaseWriter, Leadership, Service, Settings, TakeSnapshot,
+    local_files::forget_archive,
     plain::PlainFile,
     proof::{ChecksumTest, Proof},
     sharing::ApplicationUser,
-    status::{ClaimState, Restorable, Status},
+    status::{ClaimState, Notice, Restorable, Status},
+    takeover::Takeover,
     temporary::{create_scratch_directory, remove_temporary_files},
     watcher::{
         FileOrigin, FileProgress, FileStatus, Selection, Supersession, WatchOptions, Watcher,
     },
 };
-pub use succession::{HEARTBEAT_INTERVAL, OwnerActivity, Rebuild};
+pub use succession::Restoration;
 pub use timeline::Timeline;
 pub use verify::Depth;
 pub use when::{At, Tiers};

@@ -72,6 +72,31 @@ impl Catalog {
         self.restore_with(txid, to, partial, progress, |from, to, _| fs::rename(from, to))
     }
 
+    /// Changes a file that holds the point `from`, if that is known, to the point `txid`. Downloads only the files
+    /// between the two, if they lead there.
+    ///
+    /// # Errors
+    /// After an error, the file holds no known point.
+    pub fn update(&mut self, from: Option<u64>, txid: u64, path: &Path) -> Result<(), Error> {
+        let apply_later_files = |from| {
+            let mut file = PartialFile::lock(path.to_owned(), Pace::Fast)?;
+            let files = self.chain_from(from, txid);
+            let applied = file.apply(&self.archive, &files, (0, None), &mut drop);
+            drop(fs::remove_file(&file.saved));
+            let header = applied?;
+            let sums = file.sums(&header).map_err(Error::file(path))?;
+            rq_blob::sync_file(&file.file).map_err(Error::file(path))?;
+            Ok::<_, Error>([0, sums.total()].contains(&header.checksum))
+        };
+        if from == Some(txid) || matches!(from.map(apply_later_files), Some(Ok(true))) {
+            return Ok(());
+        }
+
+        // The disk need not have space for both files.
+        drop(fs::remove_file(path));
+        self.restore(txid, path, Pace::Fast, &mut drop).map(drop)
+    }
+
     /// Like [`Self::restore`], but never replaces a file, not even one that appears during the download.
     ///
     /// # Errors
@@ -185,7 +210,11 @@ struct PartialFile {
 
 impl PartialFile {
     fn open(to: &Path, pace: Pace) -> Result<Self, Error> {
-        let path = to.with_added_extension("rq.partial");
+        Self::lock(to.with_added_extension("rq.partial"), pace)
+    }
+
+    /// Opens or creates the file at exactly this path.
+    fn lock(path: PathBuf, pace: Pace) -> Result<Self, Error> {
         let mut options = fs::File::options();
         // The file may be given to another user, who must not choose it with a symbolic link.
         options.custom_flags(rustix::fs::OFlags::NOFOLLOW.bits().cast_signed());
@@ -202,16 +231,27 @@ impl PartialFile {
         Ok(Self { file, saved, path, pace, run: Vec::new(), run_at: 0 })
     }
 
-    /// Applies the files, and returns the header of the last.
+    /// Applies the files that an earlier restore has not, and returns the header of the last.
     fn fill(
         &mut self,
         archive: &Archive,
         files: &[File],
         progress: &mut dyn FnMut(u64),
     ) -> Result<Header, Error> {
+        let start = self.resume(files).map_err(Error::file(&self.path))?;
+        self.apply(archive, files, start, progress)
+    }
+
+    /// Applies the files from a position in one of them on, and returns the header of the last.
+    fn apply(
+        &mut self,
+        archive: &Archive,
+        files: &[File],
+        (first, mut resumed): (usize, Option<Position>),
+        progress: &mut dyn FnMut(u64),
+    ) -> Result<Header, Error> {
         let path = self.path.clone();
         let failed = Error::file(&path);
-        let (first, mut resumed) = self.resume(files).map_err(failed)?;
         progress(files[..first].iter().map(|file| file.bytes).sum());
         let mut input = Download::of(archive, &files[first..], resumed.map_or(0, |at| at.offset));
         let (mut written, mut last) = (0, None);

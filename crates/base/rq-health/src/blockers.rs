@@ -37,11 +37,15 @@ fn hold(hold: &WriteHold) -> Problem {
 
 fn automatic_restore(leader: &str, details: &Details) -> Option<Problem> {
     // The archive of another cluster is reported with advice of its own.
-    (details.awaits_restore == Some(true) && details.foreign_archive().is_none()).then(|| {
-        Problem::new(
+    if details.awaits_restore != Some(true) || details.foreign_archive().is_some() {
+        return None;
+    }
+    Some(match details.ownership_notice() {
+        Some(notice) => Problem::new(&notice.problem, &notice.remedy),
+        None => Problem::new(
             format!("writes fail until node {leader} has restored the initial database"),
             "wait; the log of that node shows the progress of -auto-restore or -restore-from",
-        )
+        ),
     })
 }
 

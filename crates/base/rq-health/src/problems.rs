@@ -9,6 +9,7 @@ use crate::{
     applications::{self, ApplicationState},
     blockers, catch_up, certificates,
     cluster::{Cluster, Member, Votes},
+    details::Claim,
     drains,
     history::{History, LogPosition},
     jobs, latency, links, local_time, mounts, releases, remedies, settings, unreachable,
@@ -30,6 +31,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
         .into_iter()
         .partition(|it| it.severity == Severity::Critical);
     problems.extend(urgent);
+    problems.extend(ownership(cluster));
     // The archive is usually newer than any backup, so its advice comes first.
     problems.extend(foreign_archive(cluster).or_else(|| foreign_backup(cluster)));
     for member in &cluster.members {
@@ -235,7 +237,9 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
         Problem::new(what, remedies::for_impairment(impairment)).rated(check, severity)
     };
     let is_reported_elsewhere = |impairment: &Impairment| {
+        let notice = state.details.ownership_notice();
         archive_owner(impairment).is_some()
+            || notice.is_some_and(|notice| impairment.message.contains(&notice.problem))
             || (impairment.kind == ImpairmentKind::AwaitsCluster && cluster.leader().is_none())
     };
     let mut problems: Vec<_> = state
@@ -274,6 +278,15 @@ fn archive_owner(impairment: &Impairment) -> Option<&str> {
     }
     let (_, rest) = impairment.message.split_once("it is the archive of cluster ")?;
     rest.split([':', '.']).next()
+}
+
+/// Reports that the leader may not take its archive over, or could lose it. [`blockers`] reports a rebuild.
+fn ownership(cluster: &Cluster) -> Option<Problem> {
+    let details = cluster.leader_details().filter(|it| it.awaits_restore != Some(true))?;
+    let notice = details.ownership_notice()?;
+    let refuses_writes = details.archive.as_ref()?.claim == Some(Claim::Refused);
+    let severity = if refuses_writes { Severity::Critical } else { Severity::Warning };
+    Some(Problem::new(&notice.problem, &notice.remedy).rated(Check::Backups, severity))
 }
 
 /// Reports that the leader's archive belongs to another cluster, and how the two compare.

@@ -13,6 +13,8 @@ pub(super) struct ArchiveSource {
     pub(super) data_directory: PathBuf,
     /// Stores the reason while writes are refused.
     pub(super) refusal_file: PathBuf,
+    /// Whether `-restore-from` names the archive.
+    pub(super) is_restored_from_archive: bool,
 }
 
 impl Database for ArchiveSource {
@@ -41,8 +43,24 @@ impl Database for ArchiveSource {
         })
     }
 
-    fn suspicion_file(&self) -> Option<PathBuf> {
-        Some(self.data_directory.join(super::SUSPICION_FILE))
+    fn state_directory(&self) -> Option<PathBuf> {
+        Some(self.data_directory.join(super::STATE_DIRECTORY))
+    }
+
+    fn leads(&self) -> bool {
+        self.node.is_leader() || self.node.is_alone()
+    }
+
+    fn needs_archive(&self, owning_cluster: Option<&str>) -> bool {
+        let awaits_restore = !self.is_ready() && self.node.is_untouched().unwrap_or(true);
+        if !self.is_restored_from_archive || !self.is_alone() || awaits_restore {
+            return false;
+        }
+
+        // After a recovery, the operator restores or releases the archive, and needs a writable node for that.
+        let own = self.node.cluster_id().unwrap_or_default();
+        let bases = rq_node::recovery_bases(&self.data_directory, &own);
+        !bases.iter().any(|base| Some(base.cluster.as_str()) == owning_cluster)
     }
 
     fn is_ready(&self) -> bool {
@@ -105,7 +123,6 @@ impl Database for ArchiveSource {
         }
 
         if let Some(reason) = reason {
-            tracing::warn!(component = "archive", "{reason}");
             super::write_note(&self.refusal_file, reason);
         } else {
             tracing::info!(component = "archive", "writes are accepted again");

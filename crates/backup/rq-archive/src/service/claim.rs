@@ -17,22 +17,20 @@ use rq_sync::lock;
 
 use super::{
     Leadership, ServiceState,
-    copies::{self, Suspicion},
-    ownership::{self, Standing},
+    copies::{self, Suspicion, hold_before_rollback},
+    ownership,
     upload::FILES_AT_ONCE,
 };
 use crate::{
-    Archive, At, Catalog, Error, File, Head, Hold, Rebuild,
+    Archive, At, Catalog, Error, File, Head,
     archive::SNAPSHOTS,
     download::{Download, in_parallel},
     head::{FORMAT_ENCRYPTED, HEAD},
     ltx::{Header, read::Decoder},
-    timeline::{Fork, next_base},
+    succession::ClaimFile,
 };
 
 const SUMS: &str = "rq/sums";
-/// The head records this many forks.
-const FORKS_MAX: usize = 32;
 
 /// An archive that this process has taken over.
 pub(super) struct Claim {
@@ -91,86 +89,82 @@ pub(super) fn claim(
     };
     let (owner, was_released) = (shared.database.owner(), head.released);
     let is_own = head.owner == owner;
-    let rebuild = check_permission(shared, &head, leadership, attempt)?;
+    let stored_claim = check_permission(shared, (&head, version.as_ref()), leadership, attempt)?;
     let suspicion = lock(&shared.suspicion).clone();
-    if let Some(target) = rebuild.as_ref().and_then(|rebuild| rebuild.target.as_deref()) {
+    if let Some(target) = stored_claim.as_ref().and_then(|claim| claim.target.as_deref()) {
         archive.record_target(target)?;
     }
-    if head.has_application && !is_own {
+    let is_first_point = !is_own || head.txid < head.base;
+    if head.has_application && is_first_point {
         shared.database.inherit_application();
     }
-    // This fences the previous writer: it can only finish uploads that it has already started.
-    (head.process, head.claimed) = (shared.started, Timestamp::now());
-    head.site.clone_from(&shared.site);
-    head.successor = rebuild.is_some().then(|| owner.clone());
-    let version = archive.swap(HEAD, version.as_ref(), &head)?;
+
+    // This fences the previous writer: it can only finish uploads that it has already started. A
+    // stored claim must stay intact if the takeover fails, so it leaves the rest of the head for later.
+    let fenced = stored_claim.as_ref().map(|_| archive.fence(&head, version.as_ref()));
+    shared.record_claim(&mut head, leadership.term);
+    let version = fenced.unwrap_or_else(|| archive.swap(HEAD, version.as_ref(), &head))?;
+
     let (catalog, tip) = survey(shared, &head, is_own)?;
     head.former_author = if was_released { shared.author() } else { head.author_of(tip.txid) };
     head.author = shared.author();
-    if let Some(rebuild) = &rebuild {
-        head.restored_from = Some(rebuild.restored_from);
+    if let Some(claim) = &stored_claim {
+        head.restored_from = Some(claim.restored_from);
     }
     begin_timeline(shared, &mut head, leadership, catalog.highest(), is_own, suspicion)?;
     if !archive.recipients.is_empty() {
         head.format = FORMAT_ENCRYPTED;
     }
     (head.owner, head.term) = (owner, leadership.term);
-    head.successor = None;
-    head.heartbeat_ms =
-        leadership.term.and(u64::try_from(shared.settings.heartbeat_interval.as_millis()).ok());
     if head.txid != tip.txid {
         head.unchanged_until = None;
     }
     (head.released, head.txid, head.recent, head.continues) = (false, tip.txid, Vec::new(), false);
     let version = archive.swap(HEAD, Some(&version), &head)?;
     copies::forget(shared);
-    if let Some(cluster) = rebuild.and(ownership::cluster_id(shared)) {
+    if stored_claim.is_some() {
         // The claim of an owner is never read.
-        drop(archive.remove_claim(&cluster));
+        drop(archive.remove_claim(&head.owner));
     }
-    lock(&shared.status).claim = None;
+    shared.database.refuse_writes(None);
+    shared.wants_verdict.store(true, Ordering::Relaxed);
     let snapshot = catalog.snapshot().map(|file| (file.max, file.stored)).unwrap_or_default();
     Ok(Claim { head, version, tip, snapshot, was_released })
 }
 
-/// Checks that this process may take the archive over. Returns its cluster's claim, if that is why.
+/// Checks that this process may take the archive over. Returns its cluster's stored claim, if it has one.
 fn check_permission(
     shared: &ServiceState,
-    head: &Head,
+    (head, version): (&Head, Option<&Version>),
     leadership: &Leadership,
     attempt: ClaimAttempt,
-) -> Result<Option<Rebuild>, Error> {
-    let standing = ownership::assess(shared, &shared.archive, head)?;
-    if matches!(standing, Standing::Unclaimed) {
+) -> Result<Option<ClaimFile>, Error> {
+    let owner = shared.database.owner();
+    let is_outsider = head.owner != owner && leadership.term.is_some();
+    let stored_claim = if is_outsider { shared.archive.claim_of(&owner)? } else { None };
+    if stored_claim.is_none() {
         shared.record_owner(head)?;
-    } else {
-        lock(&shared.status).foreign = None;
     }
+    let may_be_copy = copies::is_suspected(shared, head);
 
     // A writer on this site has ended, so its later term means that the data has gone back in time.
     let is_own_site = head.site.is_some() && head.site == shared.site;
     let has_successor = leadership.term < head.term && !is_own_site;
     let is_outdated = match leadership.term {
-        // The assessment holds only for a node that has been the leader throughout.
+        // The test for a copy holds only for a node that has been the leader throughout.
         Some(_) => has_successor || shared.database.leadership().as_ref() != Some(leadership),
         None => attempt == ClaimAttempt::Repeated && head.process != shared.started,
     };
-    let rebuild = match standing {
-        Standing::Granted(rebuild) => Some(rebuild),
-        Standing::Waiting(message) | Standing::Refused(message) => {
-            return Err(Error::ClaimPending(message));
-        }
-        Standing::Unclaimed if head.released => None,
-        Standing::Unclaimed if head.owner != shared.database.owner() => {
-            return Err(Error::Foreign(head.owner.clone()));
-        }
-        Standing::Unclaimed if is_outdated => return Err(Error::Fenced),
-        Standing::Unclaimed => None,
-    };
-    if head.format == FORMAT_ENCRYPTED && shared.archive.recipients.is_empty() {
-        return Err(Error::Unencrypted);
+    match &stored_claim {
+        _ if head.released => {}
+        Some(_) => ownership::require_grant(shared, version)?,
+        None if head.owner != owner => return Err(Error::Foreign(head.owner.clone())),
+        None if is_outdated => return Err(Error::Fenced),
+        None if may_be_copy => ownership::require_grant(shared, version)?,
+        None => {}
     }
-    Ok(rebuild)
+    head.require_encryption(&shared.archive)?;
+    Ok(stored_claim)
 }
 
 /// Chooses the txids for a writer, after the highest one that was used.
@@ -200,32 +194,11 @@ fn begin_timeline(
         );
     }
     if went_back || (highest > 0 && !is_own) {
-        (head.line_after, head.base) = (highest, next_base(highest));
-        head.forks.retain(|fork| fork.base < head.base);
-        head.forks.extend(restored_from.map(|from| Fork { base: head.base, from }));
-        head.forks.drain(..head.forks.len().saturating_sub(FORKS_MAX));
+        head.begin_timeline(highest, restored_from);
     } else if highest > 0 && leadership.term.is_none() {
         // A plain file's points are numbered consecutively, so skip the txids that late uploads may still use.
         head.base = highest + u64::from(FILES_AT_ONCE);
     }
-    Ok(())
-}
-
-/// Keeps the points up to `txid`, which may have the only copy of writes that the cluster lacks.
-pub(super) fn hold_before_rollback(archive: &Archive, txid: u64) -> Result<(), Error> {
-    let name = format!("before-rollback-tx{txid}");
-    let hold = Hold { name: name.clone(), txid: Some(txid), placed: Timestamp::now() };
-
-    // An earlier attempt may have placed the hold.
-    match archive.hold(&hold) {
-        Ok(()) | Err(Error::Fenced) => {}
-        Err(error) => return Err(error),
-    }
-    tracing::warn!(
-        component = "archive",
-        "{archive} is ahead of this cluster, as happens when an older data directory is put back: the restore points up to \
-         tx{txid} hold writes that the cluster lacks. The hold {name} keeps them until you remove it"
-    );
     Ok(())
 }
 

@@ -6,7 +6,7 @@
 //! | `upload` | on the leader | uploads these files in order, and advances the head |
 //! | `maintenance` | on the leader | finds losses, prunes |
 //! | `access` | on followers | checks the store once, so that a wrong key shows before a failover |
-//! | `ownership` | on all nodes | sends the cluster's heartbeats, or watches those of the owner while a claim is pending |
+//! | `ownership` | on all nodes | answers challenges while the cluster owns the archive, and makes them for a rebuild (`takeover`) or a possible copy (`copies`) |
 //! | `proof` | on all nodes | runs the restore test when it is this node's turn |
 //!
 //! `watcher` runs the same steps for many plain files, as tasks on shared threads.
@@ -22,7 +22,9 @@ mod access;
 mod claim;
 mod copies;
 mod damage;
+pub(crate) mod local_files;
 mod maintenance;
+mod notices;
 mod ownership;
 pub(crate) mod plain;
 pub(crate) mod proof;
@@ -32,6 +34,7 @@ mod signal;
 mod spool;
 pub(crate) mod status;
 mod stream;
+pub(crate) mod takeover;
 pub(crate) mod temporary;
 mod upload;
 pub(crate) mod watcher;
@@ -52,7 +55,7 @@ use rq_sqlite::{ChangedPage, PageReaderHandle, PageSet, TrackedSnapshot};
 use rq_sync::lock;
 
 use self::{signal::Signal, status::Status};
-use crate::{Archive, Error, FileCopy, Head, Rebuild, Site, Tiers, provenance::Author};
+use crate::{Archive, Error, FileCopy, Head, Site, Tiers, provenance::Author};
 
 /// How often the [`Database`] is polled for new entries and for a change of leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -72,8 +75,8 @@ pub struct Settings {
     pub keep: Option<Tiers>,
     /// The interval between restore tests; `None` disables them.
     pub proof_interval: Option<Duration>,
-    /// The interval at which a cluster shows that it is alive.
-    pub heartbeat_interval: Duration,
+    /// The interval at which a cluster looks for challenges.
+    pub poll_interval: Duration,
     /// The maximum size of the spool: files on local disk that await upload.
     pub spool_bytes: u64,
     /// The directory for the spool and for restore tests.
@@ -104,9 +107,17 @@ pub trait Database: Send + Sync + 'static {
     fn site(&self) -> Option<Site> {
         None
     }
-    /// The file in which a node remembers that it may be a copy of the archive's writer.
-    fn suspicion_file(&self) -> Option<PathBuf> {
+    /// The directory in which a node remembers its standing towards the archive.
+    fn state_directory(&self) -> Option<PathBuf> {
         None
+    }
+    /// Whether this node leads its cluster or is about to, even if it is not ready.
+    fn leads(&self) -> bool {
+        false
+    }
+    /// Whether a rebuild would lose the writes of this node, while this other cluster or a file owns the archive.
+    fn needs_archive(&self, _owning_cluster: Option<&str>) -> bool {
+        false
     }
     /// Whether its database is complete and current.
     fn is_ready(&self) -> bool;
@@ -200,17 +211,20 @@ struct ServiceState {
     /// The same archive for restore tests, which are a job of their own.
     tested_archive: Archive,
     test_progress: JobProgress,
-    /// The same archive for heartbeats, which must not count as the progress of a job.
+    /// The same archive for the polls of ownership, which must not count as the progress of a job.
     unobserved_archive: Archive,
-    /// What this process has seen of the owner, while its cluster has a claim.
-    owner_silence: Mutex<Option<ownership::Silence>>,
+    /// This node's standing at its last poll, unless that has failed.
+    verdict: Mutex<Option<ownership::Verdict>>,
+    /// Another thread waits for the next poll.
+    wants_verdict: AtomicBool,
+    /// A [`takeover::Takeover`] exists.
+    is_rebuilding: AtomicBool,
+    is_store_checked: AtomicBool,
     /// Set from the moment that this node may be a copy of the archive's writer, until its takeover.
     suspicion: Mutex<Option<copies::Suspicion>>,
     site: Option<Site>,
     /// The Raft term in which this process has taken the archive over last.
     claimed_term: Mutex<Option<u64>>,
-    /// The last heartbeat was sent, or given up.
-    has_signed_off: AtomicBool,
     database: Arc<dyn Database>,
     settings: Settings,
     started: Timestamp,
@@ -266,20 +280,6 @@ impl Service {
         self.shared.archive.head()?.map_or(Ok(false), |(head, _)| self.shared.record_owner(&head))
     }
 
-    /// Stores this cluster's claim to the archive. Call it before the restored database is in place, so that no crash
-    /// leaves that database without its claim, and no write precedes a refusal.
-    ///
-    /// # Errors
-    /// The store cannot be read or written.
-    pub fn claim_after_restore(&self, rebuild: &Rebuild) -> Result<(), Error> {
-        ownership::register(&self.shared, rebuild)
-    }
-
-    /// Sets [`Status::restored_change`].
-    pub fn record_restore(&self, last_change: u64) {
-        lock(&self.shared.status).restored_change = Some(last_change);
-    }
-
     /// Whether it has stopped permanently, because another process owns the plain file's archive.
     pub fn has_ended(&self) -> bool {
         self.recorder.is_finished()
@@ -296,17 +296,18 @@ impl Service {
         is_archived
     }
 
-    /// Brings the head up to date before a shutdown, so that readers know where the chain ends. A single node also
-    /// announces that its cluster has stopped.
+    /// Brings the head up to date before a shutdown, so that readers know where the chain ends.
     pub fn close(&self, timeout: Duration) {
         let shared = &self.shared;
         shared.is_closing.store(true, Ordering::Relaxed);
         shared.changed.notify();
-        let is_alone = shared.database.is_alone();
-        shared.changed.wait_until(timeout, || {
-            !shared.is_head_outdated.load(Ordering::Relaxed)
-                && (!is_alone || shared.has_signed_off.load(Ordering::Relaxed))
-        });
+        shared.changed.wait_until(timeout, || !shared.is_head_outdated.load(Ordering::Relaxed));
+    }
+
+    /// Lets a successor take the archive over at once. Call it on a single node, after its last upload.
+    /// Returns false on timeout.
+    pub fn announce_stop(&self, timeout: Duration) -> bool {
+        ownership::announce_stop(&self.shared, Instant::now() + timeout)
     }
 
     /// Tells the threads to exit. Does not wait for them, because an upload can safely be interrupted.
@@ -338,11 +339,13 @@ impl ServiceState {
             tested_archive: archive.observed_by(&test_progress),
             test_progress,
             unobserved_archive: archive.clone(),
-            owner_silence: Mutex::default(),
+            verdict: Mutex::default(),
+            wants_verdict: AtomicBool::new(false),
+            is_rebuilding: AtomicBool::new(false),
+            is_store_checked: AtomicBool::new(false),
             suspicion: Mutex::new(copies::recall(&*database)),
             site: database.site(),
             claimed_term: Mutex::default(),
-            has_signed_off: AtomicBool::new(false),
             database,
             settings,
             started,
@@ -432,17 +435,31 @@ impl ServiceState {
         }
         lock(&self.status).store_warnings = warnings;
         self.detect_shared_disk();
+        self.is_store_checked.store(true, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// Names this process in the head as the one that has claimed the archive. `term` is `None` for a plain file.
+    fn record_claim(&self, head: &mut Head, term: Option<u64>) {
+        (head.process, head.claimed) = (self.started, Timestamp::now());
+        head.site.clone_from(&self.site);
+        head.poll_ms = term.and(u32::try_from(self.settings.poll_interval.as_millis()).ok());
+        head.heartbeat_ms = None;
+        head.fenced = None;
     }
 
     /// Updates [`Status::foreign`], and returns whether another cluster owns the archive.
     fn record_owner(&self, head: &Head) -> Result<bool, Error> {
         let mut foreign = None;
+        let mut is_restored = false;
         if !head.released && head.owner != self.database.owner() {
-            // A busy writer adds files without changing the head.
-            let later = self.archive.list_level(head.layout, 0, head.txid + 1)?;
-            let txid = later.iter().map(|file| file.max).fold(head.txid, u64::max);
+            let txid = self.archive.newest_txid(head)?;
             foreign = head.position(txid);
+            is_restored = self.archive.restoration()?.is_some_and(|restoration| {
+                restoration.txid == txid
+                    && self.database.owner() == format!("cluster {}", restoration.cluster)
+                    && self.database.applied() >= restoration.index
+            });
             lock(&self.status).newer_point = (txid, head.index_of(txid).unwrap_or(0));
         }
         let mut status = lock(&self.status);
@@ -451,6 +468,7 @@ impl ServiceState {
             status.error = None;
         }
         status.foreign.clone_from(&foreign);
+        status.restored_from_foreign = is_restored;
         Ok(foreign.is_some())
     }
 

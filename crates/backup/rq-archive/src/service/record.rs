@@ -20,6 +20,7 @@ use super::{
     BACKOFF, Leadership, POLL_INTERVAL, ServiceState, TakeSnapshot,
     claim::{Claim, ClaimAttempt, NewestPoint, claim},
     damage, is_older,
+    ownership::CONTENDER_INTERVAL,
     spool::{FilePlan, SpooledFile},
     stream::RetrySchedule,
     upload::{Chain, ChainLink, Retries, Uploads},
@@ -73,6 +74,9 @@ pub(super) fn run(shared: &Arc<ServiceState>) {
             continue;
         };
         shared.report_writing(Some(&error));
+        if matches!(error, Error::ClaimPending(_)) {
+            pause = pause.min(CONTENDER_INTERVAL);
+        }
         if leadership.term.is_none() && is_refusal(shared, &error, claimed_before) {
             return;
         }

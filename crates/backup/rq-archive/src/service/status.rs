@@ -1,5 +1,7 @@
 //! The archive's status, as `/status` shows it.
 
+use std::fmt;
+
 use jiff::Timestamp;
 use serde::Serialize;
 
@@ -56,12 +58,15 @@ pub struct Status {
     pub restore_test_stalled_seconds: Option<u64>,
     /// The newest point, while the archive belongs to another cluster.
     pub foreign: Option<OwnerPosition>,
-    /// Set if this cluster was restored from the archive, or may be a copy of its owner, and has not taken it over yet.
+    /// Whether the operator has restored this cluster from that point.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub restored_from_foreign: bool,
+    /// Set while this cluster wants the archive, and may not take it over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claim: Option<ClaimState>,
-    /// The database's last change at the end of that restore, if this process has made it.
-    #[serde(skip)]
-    pub restored_change: Option<u64>,
+    /// Why it may not, or what endangers the ownership that it has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ownership: Option<Notice>,
     /// What the store lacks, according to the check at the start.
     pub store_warnings: Vec<String>,
     /// Why a snapshot that is due is not written.
@@ -76,14 +81,29 @@ pub struct Status {
     pub proof: Proof,
 }
 
-/// The state of a restored cluster's claim to its archive.
+/// The state of a cluster that wants an archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ClaimState {
-    /// The cluster accepts writes, and takes the archive over unless the owner gives a sign of life.
+    /// It is a rebuild that waits for an answer, or a possible copy, which accepts writes.
     Pending,
-    /// The cluster refuses writes.
+    /// It refuses writes.
     Refused,
+}
+
+/// A problem with the ownership of an archive.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Notice {
+    /// What is wrong.
+    pub problem: String,
+    /// What to do.
+    pub remedy: String,
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}; {}", self.problem, self.remedy)
+    }
 }
 
 impl Status {
@@ -123,7 +143,9 @@ mod tests {
             stalled_seconds: Some(1),
             restore_test_stalled_seconds: Some(2),
             foreign: Some(OwnerPosition { cluster: "other".to_owned(), index: 3, term: 4 }),
+            restored_from_foreign: true,
             claim: Some(ClaimState::Refused),
+            ownership: Some(Notice { problem: "taken".to_owned(), remedy: "wait".to_owned() }),
             txid: 5,
             proof,
             ..Status::default()

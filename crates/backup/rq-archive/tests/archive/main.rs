@@ -60,7 +60,7 @@ impl Fixture {
             levels: "50000d,50000d,50000d".parse().unwrap(),
             keep: None,
             proof_interval: None,
-            heartbeat_interval: rq_archive::HEARTBEAT_INTERVAL,
+            poll_interval: rq_archive::OWNER_POLL_INTERVAL,
             spool_bytes: u64::MAX,
             scratch: folder.path().to_owned(),
         };

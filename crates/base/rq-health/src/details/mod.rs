@@ -28,7 +28,7 @@ pub use self::{
     network::{Certificate, GrantReport, HttpDetails, MuxDetails, TlsDetails, UsersStatus},
     services::{
         ArchiveDetails, BackupDetails, ChangeDetails, ChecksumTest, Claim, ForeignBackup,
-        ProofDetails,
+        OwnershipNotice, ProofDetails,
     },
     setup::{ExtensionDetails, Forming, LocalTime, ProcessDetails, Setup, UnlistedCall},
     store::{ChangeCapture, PageCounts, Schedule, SqliteDetails, StoreDetails, Transfer},
@@ -117,6 +117,11 @@ impl Details {
     /// The newest restore point of the node's archive, if that belongs to another cluster.
     pub fn foreign_archive(&self) -> Option<&LogPosition> {
         self.archive.as_ref()?.foreign.as_ref()
+    }
+
+    /// The node's problem with the ownership of its archive.
+    pub fn ownership_notice(&self) -> Option<&OwnershipNotice> {
+        self.archive.as_ref()?.ownership.as_ref()
     }
 
     /// Why the node cannot store a snapshot.

@@ -21,10 +21,25 @@ pub struct ArchiveDetails {
     pub restore_test_stalled_seconds: Option<u64>,
     /// The newest restore point, while the archive belongs to another cluster.
     pub foreign: Option<LogPosition>,
-    /// Set until a restored cluster has taken the archive over.
+    /// Whether the operator has restored the cluster from that point.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub restored_from_foreign: bool,
+    /// Set while the cluster wants the archive, and may not take it over.
     pub claim: Option<Claim>,
+    /// Why it may not, or what endangers the ownership that it has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ownership: Option<OwnershipNotice>,
     /// The last restore test.
     pub proof: ProofDetails,
+}
+
+/// A problem with the ownership of an archive.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct OwnershipNotice {
+    /// What is wrong.
+    pub problem: String,
+    /// What to do.
+    pub remedy: String,
 }
 
 /// The last restore test of an archive.
@@ -85,11 +100,11 @@ pub struct ChangeDetails {
     pub seconds_since_gap: Option<u64>,
 }
 
-/// The state of a restored cluster's claim to its archive.
+/// The state of a cluster that wants an archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Claim {
-    /// The cluster accepts writes, and takes the archive over unless the owner gives a sign of life.
+    /// The cluster waits for the owner to be gone, or may be a copy of it.
     Pending,
     /// The cluster refuses writes.
     Refused,

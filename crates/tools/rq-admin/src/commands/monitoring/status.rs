@@ -176,8 +176,7 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
     let mounts = mounts::list(cluster);
     text.extend((!mounts.is_empty()).then(|| mount_table(&mounts)));
     let archive = cluster.leader().and_then(|leader| leader.state.as_ref().ok()?.archive.as_ref());
-    let has_responded = cluster.leader().is_some_and(writes_archive);
-    text.extend(archive.map(|archive| archive_line(archive, has_responded)));
+    text.extend(archive.map(|archive| archive_line(archive, archive_activity(cluster))));
     let follows = cluster.leader().and_then(|leader| leader.state.as_ref().ok()?.follows.as_ref());
     text.extend(follows.map(|(url, txid)| {
         format!("\nThis node serves tx{txid} of the archive {url} read-only; the table above shows its own, empty database\n")
@@ -336,17 +335,23 @@ fn writes_archive(member: &Member) -> bool {
         .is_ok_and(|state| state.document.archive.as_ref().is_some_and(|it| it.writing))
 }
 
-fn archive_line(archive: &ArchiveState, has_responded: bool) -> String {
+/// What the leader does about an archive that is not failing.
+fn archive_activity(cluster: &Cluster) -> &'static str {
+    let claim = cluster.leader_details().and_then(|details| details.archive.as_ref()?.claim);
+    if cluster.leader().is_some_and(writes_archive) {
+        "up to date"
+    } else if claim.is_some() {
+        "not taken over yet"
+    } else {
+        "waiting for the store"
+    }
+}
+
+fn archive_line(archive: &ArchiveState, activity: &str) -> String {
     // Ignore a short lag, which is normal under load.
     let behind =
         archive.behind_since.filter(|since| Timestamp::now().duration_since(*since).as_secs() >= 2);
-    let current = if archive.is_failing {
-        "failing"
-    } else if has_responded {
-        "up to date"
-    } else {
-        "waiting for the store"
-    };
+    let current = if archive.is_failing { "failing" } else { activity };
     let state = behind.map_or(current.to_owned(), |since| format!("fell behind {}", age(since)));
     let mut proved = match (archive.proved, archive.proved_txid) {
         (Some(time), Some(txid)) => format!("verified {} (restore point tx{txid})", age(time)),

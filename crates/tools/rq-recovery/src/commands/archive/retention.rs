@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rq_archive::{At, Catalog, Error, Hold, Tiers};
+use rq_archive::{At, Catalog, Error, Head, Hold, OwnerCheck, OwnerState, Tiers};
 use rq_command::Context;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -17,8 +17,8 @@ use super::{
 };
 use crate::backup::catalog;
 
-/// How often `archive release` checks for a sign of life.
-const OWNER_POLL: Duration = Duration::from_secs(1);
+/// How often `archive release` looks for the owner's answer.
+const OWNER_POLL: Duration = Duration::from_millis(500);
 
 /// `archive prune`.
 pub(super) async fn prune(context: &Context, catalog: Catalog, keep: Tiers) -> Result<(), Failure> {
@@ -142,9 +142,18 @@ pub(super) async fn release(context: &Context, catalog: Catalog) -> Result<(), F
         Some(comparison) => rq_terminal::terminal::warn(&comparison.text),
         None => {}
     }
-    let change = format!(
+    let mut change = format!(
         "This releases {url} from {owner}. The next cluster or file that archives there becomes the newest restore point, even if it is empty"
     );
+    if let Some(host) = with(&catalog, |catalog| catalog.rival_host()).await? {
+        let warning = format!(
+            "a cluster on host {host} has tried to take the archive over, and may be the first to get it"
+        );
+        rq_terminal::terminal::warn(&warning);
+        change.push_str(&format!(
+            ". Unless the cluster on {host} should have it, stop that one first"
+        ));
+    }
     if !context.agree(&change, Some(&Danger::Moderate), &[])? {
         return Ok(());
     }
@@ -168,32 +177,36 @@ pub(super) async fn release(context: &Context, catalog: Catalog) -> Result<(), F
     context.done(&format!("{url} was released"), &url, json!({ "url": url, "released": true }))
 }
 
-/// Fails if the owner gives a sign of life. Waits for one if the last is recent.
+/// Challenges the owner, and fails if it answers.
 pub(super) async fn require_stopped_owner(
     context: &Context,
     catalog: &Catalog,
 ) -> Result<(), Failure> {
-    let found = with(catalog, |catalog| catalog.possibly_running_owner()).await?;
-    let (Some((before, mut remaining)), Some(head)) = (found, &catalog.head) else { return Ok(()) };
-    let owner = &head.owner;
-    context.say(&format!(
-        "waiting up to {} s to see whether {owner} still runs",
-        remaining.as_secs() + 1
-    ));
-
-    while !remaining.is_zero() {
-        let pause = remaining.min(OWNER_POLL);
-        tokio::time::sleep(pause).await;
-        remaining = remaining.saturating_sub(pause);
-        let now = with(catalog, |catalog| catalog.archive.owner_activity()).await?;
-        if now.as_ref() != Some(&before) {
-            let message = format!(
-                "{owner} still runs, and archives to {}: stop all its nodes first. To run another cluster beside it, \
-                 remove or change -archive of that other cluster",
-                catalog.archive
-            );
-            return Err(Failure::new(Exit::Refused, message));
+    let Some(Head { owner, .. }) = &catalog.head else { return Ok(()) };
+    let mut check = OwnerCheck::new(catalog);
+    let mut has_said = false;
+    loop {
+        let state;
+        (state, check) = with(catalog, move |_| Ok((check.poll()?, check))).await?;
+        match state {
+            OwnerState::Silent => return Ok(()),
+            OwnerState::Running(host) => {
+                let host = host.map(|host| format!(" on host {host}")).unwrap_or_default();
+                let message = format!(
+                    "{owner} still runs{host}, and archives to {}: stop all its nodes first. To run another cluster \
+                     beside it, remove or change -archive of that other cluster",
+                    catalog.archive
+                );
+                return Err(Failure::new(Exit::Refused, message));
+            }
+            OwnerState::Unknown(limit) if !has_said => {
+                has_said = true;
+                let seconds = limit.as_millis().div_ceil(1000);
+                context
+                    .say(&format!("waiting up to {seconds} s to see whether {owner} still runs"));
+            }
+            OwnerState::Unknown(_) => {}
         }
+        tokio::time::sleep(OWNER_POLL).await;
     }
-    Ok(())
 }

@@ -72,7 +72,7 @@ pub(super) async fn resolve(
         levels: args.levels,
         keep: (!args.once).then_some(args.keep.period),
         proof_interval: (!args.once).then_some(args.proof_interval),
-        heartbeat_interval: rq_archive::HEARTBEAT_INTERVAL,
+        poll_interval: rq_archive::OWNER_POLL_INTERVAL,
         spool_bytes: SPOOL_BYTES,
         scratch,
     };
