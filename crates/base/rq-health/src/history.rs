@@ -28,6 +28,8 @@ pub struct History {
     pub last_change: u64,
     /// Whether the database has no tables.
     pub is_empty: bool,
+    /// The restore point of another cluster with which the database is known to have been replaced.
+    pub restored_from: Option<LogPosition>,
 }
 
 /// How a database relates to a backup or restore point.
@@ -55,7 +57,7 @@ pub struct Comparison {
 impl History {
     /// The history of a stopped node, of which only the end of the log is known.
     pub fn of_log(log: LogPosition) -> Self {
-        Self { last_change: log.index, logs: vec![log], is_empty: false }
+        Self { last_change: log.index, logs: vec![log], ..Self::default() }
     }
 
     /// The history of the leader's database, if the leader has reported its cluster ID.
@@ -71,7 +73,9 @@ impl History {
         let recoveries =
             |state: &MemberStatus| state.details.recovered_from.clone().unwrap_or_default();
         let states = cluster.members.iter().flat_map(|member| &member.state);
+        let archive = leader.details.archive.as_ref().filter(|it| it.restored_from_foreign);
         Some(Self {
+            restored_from: archive.and_then(|archive| archive.foreign.clone()),
             logs: [own].into_iter().chain(states.flat_map(recoveries)).collect(),
             last_change: leader.details.last_change_index().unwrap_or(leader.applied_index),
             is_empty: leader.database_bytes <= EMPTY_DATABASE_BYTES,
@@ -80,6 +84,11 @@ impl History {
 
     /// Compares the database with a backup or restore point. `own` and `other` name the two sides in the text.
     pub fn compare(&self, stored: &LogPosition, own: &str, other: &str) -> Comparison {
+        if self.restored_from.as_ref() == Some(stored) {
+            let text = format!("{own} was restored from {other}, and lacks none of its writes");
+            return Comparison { relation: Relation::Ahead, text };
+        }
+
         let LogPosition { cluster, index, term } = stored;
         let (relation, text) = match self.logs.iter().find(|log| log.cluster == *cluster) {
             None if self.is_empty => (
@@ -192,7 +201,7 @@ mod tests {
             let history = History {
                 logs: vec![at("new", 1_000_003, 20), at("old", 2, 10)],
                 last_change,
-                is_empty: false,
+                ..History::default()
             };
             assert_eq!(
                 history.compare(&stored, "a", "b").relation,

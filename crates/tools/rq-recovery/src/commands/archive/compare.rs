@@ -1,8 +1,8 @@
 //! Compares a cluster or a data directory with an archive, and protects the restore points that would otherwise be lost.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, time::Duration};
 
-use rq_archive::{Catalog, Error, Hold, OwnerPosition};
+use rq_archive::{Catalog, Error, Hold, OwnerPosition, Restoration};
 use rq_client::Client;
 use rq_command::{Context, survey::survey};
 pub use rq_health::history::{Comparison, History, LogPosition};
@@ -16,6 +16,10 @@ use rq_text::command_line;
 use super::store::{list, reachable_url, with};
 use crate::{backup::catalog::now, cli::ArchiveUrl};
 
+/// How long a restore waits for the leader to read its record, and how often it asks.
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(10);
+const NOTICE_POLL: Duration = Duration::from_millis(200);
+
 /// The position of a restore point in the log of the archive's owner, if that is a cluster.
 pub(super) fn position(catalog: &Catalog, txid: u64) -> Option<LogPosition> {
     let OwnerPosition { cluster, index, term } = catalog.head.as_ref()?.position(txid)?;
@@ -25,6 +29,28 @@ pub(super) fn position(catalog: &Catalog, txid: u64) -> Option<LogPosition> {
 /// The history of a cluster, if its leader reports one.
 pub(crate) async fn history(client: &Client) -> Option<History> {
     History::of(&survey(client).await.ok()?)
+}
+
+/// Records in an archive that a cluster was restored from the point `txid`, so that neither `status`
+/// nor `archive release` reports missing writes any longer.
+#[crate::boxed(?Send)]
+pub(crate) async fn record_restoration(client: &Client, catalog: &Catalog, txid: u64) {
+    let Some(own) = history(client).await.and_then(|it| it.logs.into_iter().next()) else { return };
+    let restoration = Restoration { txid, cluster: own.cluster, index: own.index };
+    let recording = with(catalog, move |catalog| catalog.archive.record_restoration(&restoration));
+    if let Err(failure) = recording.await {
+        return warn(&format!(
+            "the restore is not recorded in the archive, so rqctl status may still report missing writes: {}",
+            failure.message
+        ));
+    }
+
+    let leader_knows = async {
+        while history(client).await.is_some_and(|it| it.restored_from.is_none()) {
+            tokio::time::sleep(NOTICE_POLL).await;
+        }
+    };
+    drop(tokio::time::timeout(NOTICE_TIMEOUT, leader_knows).await);
 }
 
 /// Compares a stopped node with its archive. Returns the archive's URL too.

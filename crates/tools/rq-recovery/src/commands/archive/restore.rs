@@ -11,7 +11,7 @@ use rq_api::status::friendly_bytes;
 use rq_archive::{At, Catalog, Plan};
 use rq_blob::encryption::Identities;
 use rq_command::{Context, Location, files};
-use rq_health::history::LogPosition;
+use rq_health::{Cluster, history::LogPosition};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, unless_stopped},
@@ -150,6 +150,13 @@ impl ChosenPoint {
         }
         let change = format!("This uses {}, which may lack writes from before --at", self.name());
         Consent { confirm: None, ..context.consent }.ask(&change, &Danger::Moderate)
+    }
+
+    /// The archive and the txid, if this is the newest point of the archive that the cluster is configured to continue.
+    pub(crate) fn awaited_by(&self, cluster: &Cluster) -> Option<(Catalog, u64)> {
+        let foreign = cluster.leader_details()?.foreign_archive()?;
+        (self.position().as_ref() == Some(foreign))
+            .then(|| (self.catalog.clone(), self.plan.point.txid))
     }
 
     /// The time of the point.

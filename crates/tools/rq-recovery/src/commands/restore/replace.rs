@@ -43,7 +43,7 @@ use crate::{
         schema_check::warn_about_schema,
     },
     cli::{Boot, RestoreFrom},
-    commands::archive::tree_restore,
+    commands::archive::{compare::record_restoration, tree_restore},
 };
 
 /// The extensions of files that contain rows.
@@ -186,13 +186,10 @@ async fn replace(
         (format!("This fills the empty database of {target} with {file}"), None)
     } else {
         hint::say_before_confirmation(context, &source.arguments(), &[]);
-        let comparison = History::of(cluster).zip(source.position()).map(|(history, position)| {
-            format!("; {}", history.compare(&position, "the cluster", "the source").text)
-        });
         let change = format!(
             "This replaces the whole database of {target}, {} on every node, with {file}{}. {}{}",
             counted(objects),
-            comparison.unwrap_or_default(),
+            compare(cluster, &source).unwrap_or_default(),
             effect_on_kind(had_directories, expects_directories),
             undo_plan.describe_with_writes(stages)
         );
@@ -205,11 +202,12 @@ async fn replace(
     }
     interruption::set_remainder("nothing was changed");
     let name = source.name();
-    let input = match source {
-        RestoreSource::Point(point) => {
-            warn_about_schema(client, point.fetch_resuming(context).await?).await?
-        }
-        RestoreSource::Backup(input) => input,
+    let (continued, input) = match source {
+        RestoreSource::Point(point) => (
+            point.awaited_by(cluster),
+            warn_about_schema(client, point.fetch_resuming(context).await?).await?,
+        ),
+        RestoreSource::Backup(input) => (None, input),
     };
     if let Some(danger) = &danger
         && input.stores_directories != expects_directories
@@ -218,10 +216,23 @@ async fn replace(
         context.consent.ask(effect.trim_end_matches(". "), danger)?;
     }
     let input = BackupInput { name, ..input };
-    if stages {
-        return Box::pin(commit_staged(context, client, input, undo_plan, danger.as_ref())).await;
+    let is_replaced = if stages {
+        Box::pin(commit_staged(context, client, input, undo_plan, danger.as_ref())).await?;
+        true
+    } else {
+        Box::pin(commit(context, client, input, options, undo_plan, danger.as_ref())).await?
+    };
+    if let Some((catalog, txid)) = continued.filter(|_| is_replaced) {
+        record_restoration(client, &catalog, txid).await;
     }
-    Box::pin(commit(context, client, input, options, undo_plan, danger.as_ref())).await
+    Ok(())
+}
+
+/// How the cluster compares with the source, as a clause of the confirmation.
+fn compare(cluster: &Cluster, source: &RestoreSource<BackupInput>) -> Option<String> {
+    let comparison =
+        History::of(cluster)?.compare(&source.position()?, "the cluster", "the source");
+    Some(format!("; {}", comparison.text))
 }
 
 /// Checks a backup, and converts it to the form in which it is sent.
@@ -261,6 +272,7 @@ fn effect_on_kind(had_directories: bool, gets_directories: bool) -> &'static str
 }
 
 /// Sends the confirmed replacement, and reports the result. Without a `danger`, the database must still be empty.
+/// Returns whether it was replaced.
 async fn commit(
     context: &Context,
     client: &Client,
@@ -268,7 +280,7 @@ async fn commit(
     options: ReplaceOptions,
     undo_plan: UndoPlan,
     danger: Option<&Danger>,
-) -> Result<(), Failure> {
+) -> Result<bool, Failure> {
     let (name, kind) = (source.name.clone(), source.kind);
     let kept = undo_plan.execute(context, client, danger, &[]).await?;
     let _postponed = interruption::postpone();
@@ -294,11 +306,13 @@ async fn commit(
     };
     let is_replaced = unless_stopped(replacing).await;
     let undo = kept.conclude(context, is_replaced.clone().map(drop)).await?;
-    match (is_replaced?, kind) {
-        (false, _) => report_overtaken(context, &name, options),
-        (true, Kind::Sql) => report_script(context, client, &name).await,
-        (true, Kind::Sqlite) => report_replaced(context, client, name, undo).await,
+    let is_replaced = is_replaced?;
+    match (is_replaced, kind) {
+        (false, _) => report_overtaken(context, &name, options)?,
+        (true, Kind::Sql) => report_script(context, client, &name).await?,
+        (true, Kind::Sqlite) => report_replaced(context, client, name, undo).await?,
     }
+    Ok(is_replaced)
 }
 
 /// Like [`commit`] for a SQLite file, but blocks writes only after the cluster has checked and stored it.
