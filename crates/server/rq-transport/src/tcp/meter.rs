@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn pings_are_sent_only_while_nothing_arrives() {
+    async fn no_ping_is_sent_while_data_travels_both_ways() {
         let (is_due, writer, meter) = (AtomicBool::new(false), Notify::new(), meter());
         let watchdog = Watchdog::new(&meter, liveness(HOUR)).with_pings(&is_due, &writer);
         let scene = async {
@@ -319,6 +319,7 @@ mod tests {
             assert!(is_due.swap(false, Ordering::Relaxed));
             for _ in 0..20 {
                 meter.received(1);
+                meter.sent(1);
                 sleep(PING_AFTER / 2).await;
             }
             assert!(!is_due.load(Ordering::Relaxed));
