@@ -149,6 +149,7 @@ where
         activity: Arc::clone(tracked.activity()),
         monitor: Arc::clone(tracked.monitor()),
         stash: Arc::new(QueryStash::default()),
+        has_uncounted_stream: Arc::default(),
     });
     let head_share = Share::new(Arc::clone(&service.input_memory));
     let socket = ClientSocket::new(

@@ -134,6 +134,10 @@ impl Deliveries {
         // The others are closed at a later check, if the demand persists.
         let mean = total / stalled.len();
         stalled.retain(|(bytes, _)| *bytes >= mean);
+
+        // A connection of HTTP/2 can have many responses.
+        stalled.sort_unstable_by_key(|(_, connection)| Arc::as_ptr(connection));
+        stalled.dedup_by_key(|(_, connection)| Arc::as_ptr(connection));
         for (_, connection) in &stalled {
             connection.close();
         }

@@ -1,6 +1,12 @@
 //! Handles one request and its response on a connection: timeouts, disconnects, headers.
 
-use std::{future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
+use std::{
+    future::poll_fn,
+    pin::pin,
+    sync::{Arc, atomic::AtomicBool},
+    task::Poll,
+    time::Duration,
+};
 
 use http::{Request, Response, Version};
 use hyper::body::{Body as _, Incoming};
@@ -12,6 +18,7 @@ use crate::server::{
     body::RequestBody,
     delivery::Budget,
     error,
+    multiplexing::{StreamMemory, hold_headers},
     outgoing::ResponseBody,
     relay,
     respond::Reply,
@@ -30,6 +37,8 @@ pub(crate) struct ConnectionContext {
     pub(crate) monitor: Arc<ConnectionMonitor>,
     /// The query string of the next request, if the HTTP library does not accept it.
     pub(crate) stash: Arc<QueryStash>,
+    /// See [`StreamMemory::Uncounted`].
+    pub(crate) has_uncounted_stream: Arc<AtomicBool>,
 }
 
 /// The client disconnected before its response was ready.
@@ -72,7 +81,7 @@ pub(crate) fn run(
 
 /// HTTP/1: one request at a time; the connection monitor enforces the timeouts.
 async fn run_http1(link: &ConnectionContext, request: Request<Incoming>) -> Outcome {
-    let ConnectionContext { service, activity, monitor, stash } = link;
+    let ConnectionContext { service, activity, monitor, stash, .. } = link;
     let (head, incoming) = request.into_parts();
     let mut body = RequestBody::new(incoming);
     let query = head.uri.query().unwrap_or_default();
@@ -121,6 +130,12 @@ async fn run_http2(
     let service = &link.service;
     let (head, incoming) = request.into_parts();
     let mut body = RequestBody::new(incoming);
+    let Some((_headers, memory)) = hold_headers(link, &head).zip(StreamMemory::reserve(link))
+    else {
+        tokio::spawn(body.discard());
+        return Ok(respond(link, too_many_streams(service, head.uri.path())));
+    };
+
     let limit = service.limits().request_time_max;
     let is_unlimited = limit.is_zero() || is_long(head.uri.path());
     let limit = if is_unlimited { Duration::MAX } else { limit };
@@ -139,7 +154,15 @@ async fn run_http2(
         tokio::spawn(body.discard());
     }
     // HTTP/2 has no `Connection` header.
-    Ok(respond(link, Reply { close: false, ..reply }))
+    let body = memory.attach_to(reply.body, link);
+    Ok(respond(link, Reply { close: false, body, ..reply }))
+}
+
+fn too_many_streams(service: &Service, path: &str) -> Reply {
+    service.metrics().overloads.increment();
+    let reply = error::overloaded("too much memory is in use for other requests; try again later");
+    let route = routes::find_for(relay::without_prefix(path), true);
+    if route.is_some_and(|route| route.endpoint.is_hrana()) { hrana::as_json(reply) } else { reply }
 }
 
 /// Builds the response, and has its client watched if it holds memory of a budget.

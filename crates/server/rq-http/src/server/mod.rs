@@ -11,6 +11,7 @@ pub(crate) mod error;
 pub(crate) mod exchange;
 mod failed_logins;
 mod host;
+mod multiplexing;
 mod origin;
 pub(crate) mod outgoing;
 mod relay;

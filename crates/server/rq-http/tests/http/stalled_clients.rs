@@ -1,13 +1,17 @@
 //! A client that does not read harms only itself.
 
 use std::{
-    io::{ErrorKind, Read as _, Write as _},
+    io::{self, ErrorKind, Read as _, Write as _},
     time::Duration,
 };
 
+use futures_util::{
+    future::{select_all, try_join_all},
+    stream,
+};
 use http::Request;
-use http_body_util::{BodyExt as _, Empty};
-use hyper::client::conn::http2;
+use http_body_util::{BodyExt as _, Empty, StreamBody};
+use hyper::{body::Frame, client::conn::http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpStream;
 
@@ -72,6 +76,50 @@ fn a_stalled_stream_of_http2_is_closed_too() {
     eventually("the other client is served", || fixture.get(LARGE).body.len() > LARGE_BYTES);
     eventually("the stalled client is closed", || fixture.connections() == 0);
     assert!(fixture.runtime.block_on(stalled.into_body().collect()).is_err());
+}
+
+#[test]
+fn small_responses_of_http2_count_until_they_are_read() {
+    const SMALL: &str = "http://x/db/query?q=SELECT+hex(zeroblob(30000))";
+    let fixture = start(2 << 20, Duration::from_secs(2));
+    let (_sender, unread) = fixture.runtime.block_on(async {
+        let socket = TokioIo::new(TcpStream::connect(fixture.address).await.unwrap());
+        let mut builder = http2::Builder::new(TokioExecutor::new());
+        let (mut sender, connection) =
+            builder.initial_stream_window_size(1).handshake(socket).await.unwrap();
+        drop(tokio::spawn(connection));
+
+        let request = || Request::get(SMALL).body(Empty::<bytes::Bytes>::new()).unwrap();
+        let responses: Vec<_> = (0..60).map(|_| sender.send_request(request())).collect();
+        (sender, try_join_all(responses).await.unwrap())
+    });
+    let count = |status| unread.iter().filter(|response| response.status() == status).count();
+    assert!((30..40).contains(&count(200)) && count(200) + count(503) == 60, "{}", count(200));
+
+    let other = "/db/query?q=SELECT+hex(zeroblob(200000))";
+    eventually("the other client is served", || fixture.get(other).body.len() > 400_000);
+    eventually("the stalled client is closed", || fixture.connections() == 0);
+}
+
+#[test]
+fn large_headers_of_http2_count_while_their_request_is_open() {
+    // The budget for headers then has its minimum of 16 MiB.
+    let fixture = Fixture::start(|options| options.limits.bodies_bytes_max = 1 << 20);
+    let first_response = fixture.runtime.block_on(async {
+        let socket = TokioIo::new(TcpStream::connect(fixture.address).await.unwrap());
+        let (mut sender, connection) =
+            http2::handshake(TokioExecutor::new(), socket).await.unwrap();
+        drop(tokio::spawn(connection));
+
+        // The bodies never arrive, so only a refused request gets a response.
+        let request = || {
+            let body = StreamBody::new(stream::pending::<io::Result<Frame<bytes::Bytes>>>());
+            Request::post("http://x/db/query").header("x-large", "x".repeat(100_000)).body(body)
+        };
+        let responses = (0..200).map(|_| Box::pin(sender.send_request(request().unwrap())));
+        select_all(responses).await.0.unwrap()
+    });
+    assert_eq!(first_response.status(), 503);
 }
 
 /// Subscribes over HTTP/1.0, which avoids chunked encoding.
