@@ -4,6 +4,7 @@ use rq_tests::Node;
 
 use super::{
     RELEASE, archive_note, newest_notes, node, node_polling, remove_signs_of_life, status,
+    wait_for_status,
 };
 use crate::{desk::Desk, members::wait};
 
@@ -257,4 +258,18 @@ fn a_takeover_that_the_store_has_interrupted_does_not_make_a_node_its_own_copy()
 
     archive_note(&start_copy(&desk, "second"), "resumed");
     assert_eq!(newest_notes(&desk), "old real resumed");
+}
+
+#[test]
+fn a_test_node_that_keeps_restarting_does_not_keep_a_moved_node_from_archiving() {
+    let desk = Desk::new();
+    drop(original_and_copy(&desk, "1s"));
+    let moved = start_copy(&desk, "copy");
+    wait("the node does not wait", || moved.log().contains("takes the archive over within"));
+
+    wait("the moved node does not archive", || {
+        wait_for_status(&desk, &node(&desk).spawn(), RELEASE);
+        moved.get("/status?key=archive.writing").json() == true
+    });
+    assert_eq!(newest_notes(&desk), "old");
 }

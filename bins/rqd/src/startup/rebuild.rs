@@ -2,10 +2,7 @@
 //!
 //! The cluster owns the archive before it loads the database, so every write that it accepts can be archived.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{path::Path, time::Duration};
 
 use rq_archive::{Catalog, Error, Head, Takeover};
 use rq_node::Node;
@@ -49,7 +46,8 @@ impl Rebuild {
                 return Ok(None);
             }
 
-            let (cluster, file) = (node.cluster_id().unwrap_or_default(), PathBuf::from(file));
+            let cluster = node.cluster_id().unwrap_or_default();
+            let file = file.to_owned();
             let attempt =
                 tokio::task::spawn_blocking(move || (self.attempt(&cluster, &file), self));
             let result;

@@ -97,9 +97,9 @@ impl Archive {
 
     /// The message that has a mark for this owner, and the version of its file.
     pub(crate) fn marked_message(&self, owner: &str) -> Result<Option<(Message, Version)>, Error> {
-        let stored = self.store.get(NOTE)?;
-        let Some(Note::Message(message)) = Note::decode(stored.as_ref()) else { return Ok(None) };
+        let Some(stored) = self.store.get(NOTE)? else { return Ok(None) };
+        let Some(Note::Message(message)) = Note::decode(Some(&stored)) else { return Ok(None) };
         let is_marked = message.mark.as_ref().is_some_and(|mark| mark.owner == owner);
-        Ok(stored.filter(|_| is_marked).map(|version| (message, version)))
+        Ok(is_marked.then_some((message, stored)))
     }
 }

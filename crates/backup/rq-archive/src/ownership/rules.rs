@@ -187,8 +187,8 @@ impl Participant {
 
     /// Acts on a reading. `own` describes this process.
     pub(crate) fn step(&mut self, own: &Author, role: Role, reading: &Reading<'_>) -> Decision {
-        // The time for an overlap passes in any role, and during an outage. Only a step that goes on
-        // waiting renews the silence.
+        // The time for an overlap passes in any role, and during an outage. Only a step that continues
+        // to wait renews the silence.
         self.overlap = self.overlap.and_then(|left| left.checked_sub(reading.elapsed));
         let silence = self.silence.take();
 
@@ -306,9 +306,13 @@ impl Step<'_> {
         let mark = self.reading.mark();
 
         // The rival may be this container before its restart. The challenge keeps the mark from aging.
+        // It must not replace the challenge of a rebooted owner, which would then never resume.
         if is_first_reading && let Some(mark) = mark {
             self.state.record.get_or_insert(Refusal::Marked { host: mark.host.clone() });
-            if !self.has_owner_stopped() && matches!(self.tenure.signs, Signs::Answers(_)) {
+            let kind = self.reading.message().map(|message| &message.kind);
+            let is_challenged = matches!(kind, Some(MessageKind::Challenge { .. }));
+            let answers = matches!(self.tenure.signs, Signs::Answers(_));
+            if answers && !is_challenged && !self.has_owner_stopped() {
                 self.challenge(Contender::Rebuild);
             }
         }
@@ -435,7 +439,10 @@ impl Step<'_> {
 
     /// `Some` if the note is a new answer that counts against the contender, with its host if that is known.
     fn answer_for(&self, contender: Contender) -> Option<Option<String>> {
-        let (is_writer, host) = match self.reading.note.filter(|_| self.reading.has_note_changed)? {
+        if !self.reading.has_note_changed {
+            return None;
+        }
+        let (is_writer, host) = match self.reading.note? {
             Note::Heartbeat(last) => (last.is_writer, None),
             Note::Message(Message { kind: MessageKind::Answer, author, .. })
                 if author.cluster.as_deref() == Some(self.tenure.owner) =>

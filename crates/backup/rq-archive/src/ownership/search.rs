@@ -29,7 +29,7 @@ struct Scenario {
     /// How many faults a history may have.
     budget: u8,
     writes: u8,
-    /// The owner has crashed for good before the search begins.
+    /// The owner is lost before the search begins.
     is_owner_lost: bool,
     /// From every state, a rebuild must be able to get the archive without a further fault.
     needs_successor: bool,

@@ -104,7 +104,8 @@ fn office(shared: &ServiceState, head: Option<&Head>) -> Office {
 
 /// Gathers what the rules need to know about a node with data.
 fn member(shared: &ServiceState, head: Option<&Head>) -> Result<Member, Error> {
-    let (archive, database) = (&shared.unobserved_archive, &shared.database);
+    let archive = &shared.unobserved_archive;
+    let database = &shared.database;
     let mut member = Member {
         office: office(shared, head),
         may_be_copy: false,
@@ -114,7 +115,9 @@ fn member(shared: &ServiceState, head: Option<&Head>) -> Result<Member, Error> {
 
     if let Some(head) = head.filter(|head| head.owner == database.owner()) {
         member.may_be_copy = copies::is_suspected(shared, head);
-        if let Some(leadership) = database.leadership().filter(|_| member.may_be_copy) {
+        if member.may_be_copy
+            && let Some(leadership) = database.leadership()
+        {
             copies::record_suspicion(shared, archive, head, &leadership)?;
         }
     } else if let Some(claim) = archive.claim_of(&database.owner())? {
@@ -179,7 +182,8 @@ impl OwnershipThread<'_> {
 
     /// Shows the standing in the status, and to the threads that wait for it.
     fn publish(&self, standing: Standing) {
-        let (shared, head) = (self.shared, self.poller.head.clone());
+        let shared = self.shared;
+        let head = self.poller.head.clone();
         let owner = head.as_ref().map_or("another program", |(head, _)| &head.owner);
         let notice = notices::of_standing(&shared.archive, owner, &standing);
         let refusal = notice.as_ref().filter(|_| standing.refuses_writes()).map(Notice::to_string);
@@ -200,7 +204,9 @@ impl OwnershipThread<'_> {
 
     fn show(&self, notice: Option<Notice>) {
         let mut status = lock(&self.shared.status);
-        if let Some(new) = notice.as_ref().filter(|_| notice != status.ownership) {
+        if notice != status.ownership
+            && let Some(new) = &notice
+        {
             tracing::warn!(component = "archive", "{new}");
         }
         status.ownership = notice;
