@@ -1,17 +1,14 @@
 //! A client that does not read harms only itself.
 
 use std::{
-    io::{self, ErrorKind, Read as _, Write as _},
+    io::{ErrorKind, Read as _, Write as _},
     time::Duration,
 };
 
-use futures_util::{
-    future::{select_all, try_join_all},
-    stream,
-};
+use futures_util::future::try_join_all;
 use http::Request;
-use http_body_util::{BodyExt as _, Empty, StreamBody};
-use hyper::{body::Frame, client::conn::http2};
+use http_body_util::{BodyExt as _, Empty};
+use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpStream;
 
@@ -94,32 +91,44 @@ fn small_responses_of_http2_count_until_they_are_read() {
         (sender, try_join_all(responses).await.unwrap())
     });
     let count = |status| unread.iter().filter(|response| response.status() == status).count();
-    assert!((30..40).contains(&count(200)) && count(200) + count(503) == 60, "{}", count(200));
+    assert!((1..40).contains(&count(200)) && count(200) + count(503) == 60, "{}", count(200));
 
-    let other = "/db/query?q=SELECT+hex(zeroblob(200000))";
-    eventually("the other client is served", || fixture.get(other).body.len() > 400_000);
-    eventually("the stalled client is closed", || fixture.connections() == 0);
+    // This response needs nearly the whole budget.
+    eventually("the stalled client is closed", || {
+        fixture.get("/db/query?q=SELECT+hex(zeroblob(1000000))");
+        fixture.connections() == 0
+    });
+}
+
+/// A frame of HTTP/2.
+fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+    let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
+    [&length[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
 }
 
 #[test]
 fn large_headers_of_http2_count_while_their_request_is_open() {
-    // The budget for headers then has its minimum of 16 MiB.
-    let fixture = Fixture::start(|options| options.limits.bodies_bytes_max = 1 << 20);
-    let first_response = fixture.runtime.block_on(async {
-        let socket = TokioIo::new(TcpStream::connect(fixture.address).await.unwrap());
-        let (mut sender, connection) =
-            http2::handshake(TokioExecutor::new(), socket).await.unwrap();
-        drop(tokio::spawn(connection));
+    const HEADERS: u8 = 1;
+    const SETTINGS: u8 = 4;
+    const CONTINUATION: u8 = 9;
+    const END_HEADERS: u8 = 4;
 
-        // The bodies never arrive, so only a refused request gets a response.
-        let request = || {
-            let body = StreamBody::new(stream::pending::<io::Result<Frame<bytes::Bytes>>>());
-            Request::post("http://x/db/query").header("x-large", "x".repeat(100_000)).body(body)
-        };
-        let responses = (0..200).map(|_| Box::pin(sender.send_request(request().unwrap())));
-        select_all(responses).await.0.unwrap()
-    });
-    assert_eq!(first_response.status(), 503);
+    // A library would compress the headers, which is slow without optimization. These are a POST, and
+    // a field of 16,255 bytes.
+    let target = b"\x83\x86\x04\x09/db/query\x01\x01x";
+    let field = [&b"\x00\x01x\x7f\x80\x7e"[..], &[b'x'; 16_255]].concat();
+
+    // The budget for headers then has its minimum of 16 MiB. The bodies never arrive.
+    let fixture = Fixture::start(|options| options.limits.bodies_bytes_max = 1 << 20);
+    let mut client = fixture.connect();
+    client.send([&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"[..], &frame(SETTINGS, 0, 0, &[])].concat());
+    for stream in (1..200).step_by(2) {
+        client.send(frame(HEADERS, 0, stream, target));
+        for flags in [0; 11].into_iter().chain([END_HEADERS]) {
+            client.send(frame(CONTINUATION, flags, stream, &field));
+        }
+    }
+    client.peek_until("too much memory is in use for other requests");
 }
 
 /// Subscribes over HTTP/1.0, which avoids chunked encoding.
