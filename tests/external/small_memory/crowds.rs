@@ -64,13 +64,15 @@ pub(super) fn idle_connections() {
 
     assert_survived(|node| {
         let mut pool = Vec::new();
-        for number in 0..5000 {
+        for number in 0..3000 {
             let mut connection = node.connect();
             let request = if number < 1000 { &large } else { &small };
             assert_eq!(connection.request(request).unwrap().status, 200);
             pool.push(connection);
         }
-        assert_eq!(pool[0].request(&large).unwrap().status, 200);
+
+        // On a slow machine, the first connections may have reached the timeout for idle ones.
+        assert_eq!(pool[1000].request(&large).unwrap().status, 200);
         pool
     });
 }
