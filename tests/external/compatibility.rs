@@ -22,7 +22,7 @@ const LAST_RELEASE: &str = "c01c8272c1c1e2392ff56a9e05957a896f8a5f10";
 
 /// The changes that break users of the last release on purpose, as these tests report them. Each
 /// has an upgrade step in the changelog.
-const INTENDED_BREAKS: &[&str] = &[];
+const INTENDED_BREAKS: &[&str] = &["missing: rqd, environment variable RQ_ARCHIVE_HEARTBEAT"];
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {
