@@ -1,6 +1,6 @@
 //! An application runs under `archive watch` as it does alone.
 
-use std::fs;
+use std::{fs, thread, time::Duration};
 
 use crate::{
     desk::Desk,
@@ -148,6 +148,22 @@ fn a_wal_is_not_emptied_under_a_connection_that_has_yet_to_open_the_index() {
     stop(watcher, 0);
     assert_eq!(desk.ok("sqlite3 data/a.db 'SELECT v FROM t'"), "1");
     assert_eq!(archived(&desk, "a.db"), "1");
+}
+
+#[test]
+fn an_idle_database_stays_open_until_its_wal_can_be_emptied() {
+    let desk = Desk::new();
+    create(&desk, &["a.db"]);
+    desk.ok("sqlite3 data/a.db '.dbconfig no_ckpt_on_close on' 'UPDATE t SET v = 1'");
+    let wal = fs::File::open(desk.path("data/a.db-wal")).unwrap();
+    let watcher = start(&desk, &[]);
+    wait("the archive is not tested", || desk.path("vault/a.db/rq/proof.json").exists());
+
+    // Without a WAL, the watcher would close the database in this time.
+    thread::sleep(Duration::from_secs(1));
+    drop(wal);
+    wait("the WAL is kept", || wal_bytes(&desk) == 0);
+    stop(watcher, 0);
 }
 
 fn wal_bytes(desk: &Desk) -> u64 {

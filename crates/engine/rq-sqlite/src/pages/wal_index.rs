@@ -210,6 +210,11 @@ impl WalIndex {
         self.is_locked_by_other(USERS_LOCK)
     }
 
+    /// Whether the WAL has frames, and no other process holds the lock of a connection.
+    pub(super) fn is_left_with_frames(&self) -> bool {
+        !self.has_other_user() && self.state().is_ok_and(|wal| wal.frames > 0)
+    }
+
     /// The ID of another process that holds any lock on the index. The kernel reports no ID for a
     /// process outside this PID namespace, or for an [`IndexPin`].
     pub(super) fn other_user(&self) -> Option<u32> {

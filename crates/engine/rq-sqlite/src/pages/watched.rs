@@ -196,13 +196,21 @@ impl WatchedDatabase {
         self.open.as_ref().is_ok_and(OpenDatabase::may_be_abandoned)
     }
 
+    /// Whether the WAL has commits, and no other process is known to remove it when it closes the database.
+    pub fn would_leave_wal(&self) -> bool {
+        self.open.as_ref().is_ok_and(|open| open.index.is_left_with_frames())
+    }
+
     /// Closes the database with all its descriptors. This process must have no other connection to the database, not
     /// even that of a snapshot, because that connection would lose its locks.
-    pub fn close(self) {
+    ///
+    /// Returns whether that has left a WAL, as defined by [`Self::would_leave_wal`].
+    pub fn close(self) -> bool {
         drop(self.tracker);
-        if let Ok(index) = self.open.map(|open| open.index) {
-            index.release();
-        }
+        let Ok(index) = self.open.map(|open| open.index) else { return false };
+        let has_left_wal = index.is_left_with_frames();
+        index.release();
+        has_left_wal
     }
 
     /// What [`Self::open_after`] needs, once the file has been replaced or overwritten.

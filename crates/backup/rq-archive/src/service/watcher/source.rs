@@ -127,7 +127,10 @@ impl Source {
         let lingers = Arc::strong_count(token) <= LINGERING_MAX
             && !self.lacks_descriptors()
             && self.last_change.is_some_and(|time| time.elapsed() < LINGER_TIME);
+        // Nothing would empty the WAL of a closed database.
+        let awaits_emptying = open.would_leave_wal() && !self.lacks_descriptors();
         !lingers
+            && !awaits_emptying
             && open.can_reopen()
             && stamp.database.bytes <= REREAD_BYTES_MAX
             && stamp.database.is_settled()
@@ -189,6 +192,16 @@ impl Source {
         }
         self.recorded = stamp.zip(Some(began));
         file.history.moment(&mut self.open.as_mut().expect("the database is open").0)
+    }
+
+    /// Closes a database that [`Self::is_expendable`]. If the last other process has closed it in
+    /// the meantime, this one has kept it from removing the WAL, so another snapshot becomes due.
+    pub(super) fn close_expendable(&mut self) {
+        let can_stay_open = !self.lacks_descriptors();
+        let has_left_wal = self.open.take().is_some_and(|(open, _)| open.close());
+        if has_left_wal && can_stay_open {
+            self.recorded = None;
+        }
     }
 
     /// Closes the database. `is_shared` says whether this process may have other connections to it.

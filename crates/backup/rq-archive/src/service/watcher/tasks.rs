@@ -115,7 +115,7 @@ impl WatchedFile {
     pub(super) fn close_if_idle(&self, source: &mut Source) {
         source.settle_if_descriptors_are_scarce();
         if self.can_close(source) && !source.has_changed(DatabaseStamp::of(&self.plain.path).ok()) {
-            source.close(false);
+            source.close_expendable();
         }
     }
 
