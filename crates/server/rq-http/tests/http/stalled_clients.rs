@@ -79,7 +79,7 @@ fn a_stalled_stream_of_http2_is_closed_too() {
 fn small_responses_of_http2_count_until_they_are_read() {
     const SMALL: &str = "http://x/db/query?q=SELECT+hex(zeroblob(30000))";
     let fixture = start(2 << 20, Duration::from_secs(2));
-    let (_sender, unread) = fixture.runtime.block_on(async {
+    let (sender, unread) = fixture.runtime.block_on(async {
         let socket = TokioIo::new(TcpStream::connect(fixture.address).await.unwrap());
         let mut builder = http2::Builder::new(TokioExecutor::new());
         let (mut sender, connection) =
@@ -96,8 +96,9 @@ fn small_responses_of_http2_count_until_they_are_read() {
     // This response needs nearly the whole budget.
     eventually("the stalled client is closed", || {
         fixture.get("/db/query?q=SELECT+hex(zeroblob(1000000))");
-        fixture.connections() == 0
+        sender.is_closed()
     });
+    eventually("its connection is forgotten", || fixture.connections() == 0);
 }
 
 /// A frame of HTTP/2.
