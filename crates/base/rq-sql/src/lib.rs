@@ -20,6 +20,7 @@
 //! - [`messages`]: errors that another process recognizes by their text.
 //! - [`schema`]: the description of a table, the owners of shadow tables, and the comparison of
 //!   two schemas.
+//! - [`script`]: which statements of a script must share a transaction.
 //! - [`tables`]: queries that list the contents of a database, on a node or in a file.
 
 mod change;
@@ -41,6 +42,7 @@ pub mod literal;
 pub mod messages;
 pub mod parameters;
 pub mod schema;
+pub mod script;
 pub mod sqlite_messages;
 
 pub mod tables;

@@ -149,6 +149,11 @@ pub fn is_missing_parent(message: &str) -> bool {
         || message.contains("foreign key mismatch")
 }
 
+/// Whether the error is that of a search for orphans at the end of a transaction, which no order of its statements avoids.
+pub fn is_orphan_report(message: &str) -> bool {
+    is_foreign_key_violation(message) && message.contains(" without their parent in ")
+}
+
 /// Whether a statement may have failed only because foreign keys are enforced.
 pub fn is_caused_by_foreign_keys(message: &str) -> bool {
     is_missing_parent(message) || message.contains("Cannot add a REFERENCES column")

@@ -11,7 +11,7 @@ use rq_sql::{
     foreign_keys::{DISABLE, Review, Schema, Undecided},
     sqlite_messages::is_caused_by_foreign_keys,
 };
-pub use rq_sqlite::is_true;
+pub use rq_sqlite::{ends_with_request, is_true};
 use rq_terminal::{
     failure::{Exit, Failure},
     results::{self, first_rows},

@@ -11,14 +11,15 @@ mod write;
 pub use review::{Review, Undecided};
 pub use schema::Schema;
 
-pub use crate::frozen::drops::{
-    ENFORCE_EXCEPT_DROP, OrphanCheck, TableRemoval, drop_exception_length,
+pub use crate::frozen::{
+    drops::{ENFORCE_EXCEPT_DROP, OrphanCheck, TableRemoval, drop_exception_length},
+    orphans::{DEFER_ORPHAN_CHECK, OrphanCount},
 };
 
 /// Turns enforcement off.
 pub const DISABLE: &str = "PRAGMA foreign_keys = OFF";
 
-/// Turns enforcement on. Unlike a script's own PRAGMA, it lets a script that is loaded fill its new
+/// Turns enforcement on. Unlike a script's own PRAGMA, it lets a script that is loaded write its
 /// tables in any order.
 pub const ENFORCE: &str = "PRAGMA foreign_keys = ON /* for rq's tools */";
 

@@ -10,7 +10,9 @@ use super::{
 use crate::{
     batch::references::Names,
     classify::{Kind, first_keyword, kind, pragma_assignment},
+    export::{has_keyword, name_after},
     frozen::drops::first_statement,
+    script::Savepoints,
 };
 
 /// How much of a statement a refusal shows, in characters.
@@ -48,6 +50,16 @@ struct Needs {
     undecided: Option<Undecided>,
 }
 
+/// The tables of a script that only drops, creates and fills its own.
+#[derive(Clone, Debug, Default)]
+struct Dump {
+    created: Names,
+    /// The tables that the script has dropped, or is known to drop later.
+    dropped: Names,
+    /// The other tables that refer to a dropped one. They would have to keep their parents.
+    stranded: Names,
+}
+
 /// The state of a script, after the statements that were added so far.
 #[derive(Clone, Debug)]
 pub struct Review {
@@ -55,12 +67,12 @@ pub struct Review {
     choice: Option<bool>,
     nodes_enforce: bool,
     schema: Arc<Schema>,
-    /// The open savepoints, each with the schema at its start. `BEGIN` has no name.
-    savepoints: Vec<(Option<String>, Arc<Schema>)>,
+    /// The open savepoints, each with the schema at its start.
+    savepoints: Savepoints<Arc<Schema>>,
     /// The results of [`Schema::reach`] for the current schema.
     reaches: BTreeMap<Write, Reach>,
-    /// The tables that the script has created, as long as it is a dump.
-    new_tables: Option<Names>,
+    /// `None` once the script cannot be a dump.
+    dump: Option<Dump>,
     /// The remaining tables whose parent was dropped.
     dependents: Names,
     needs: Needs,
@@ -73,9 +85,9 @@ impl Review {
             choice,
             nodes_enforce,
             schema: Arc::new(schema),
-            savepoints: Vec::new(),
+            savepoints: Savepoints::default(),
             reaches: BTreeMap::new(),
-            new_tables: Some(Names::new()),
+            dump: Some(Dump::default()),
             dependents: Names::new(),
             needs: Needs::default(),
         }
@@ -84,18 +96,42 @@ impl Review {
     /// Continues the script of `earlier`, whose schema was outdated.
     #[must_use]
     pub fn continuing(self, earlier: Self) -> Self {
-        Self { new_tables: earlier.new_tables, ..self }
+        Self { dump: earlier.dump, ..self }
     }
 
-    /// Whether the script has only created a schema, and filled its new tables.
+    /// Whether the script has only dropped, created and filled its own tables, and no other table refers to one that
+    /// it has dropped.
     pub fn is_dump(&self) -> bool {
-        self.new_tables.is_some()
+        self.dump.as_ref().is_some_and(|dump| dump.stranded.is_empty())
+    }
+
+    /// Whether further statements can make the script a dump, if it is none yet.
+    pub fn may_become_dump(&self) -> bool {
+        self.dump.is_some()
     }
 
     /// Whether rows may go into this table unchecked, because a dump has created it.
     pub fn is_table_of_dump(&self, table: &str) -> bool {
-        let is_new = |tables: &Names| tables.contains(&table.to_ascii_lowercase());
-        !self.nodes_enforce && self.new_tables.as_ref().is_some_and(is_new)
+        let is_new = |dump: &Dump| dump.created.contains(&table.to_ascii_lowercase());
+        !self.nodes_enforce && self.is_dump() && self.dump.as_ref().is_some_and(is_new)
+    }
+
+    /// The table that the next statement drops, renames or empties, if that has or receives a foreign key
+    /// which the tools enforce.
+    pub fn reloaded_table(&self, sql: &str) -> Option<String> {
+        if self.nodes_enforce || self.choice == Some(false) {
+            return None;
+        }
+        let table = match TableRemoval::parse(sql) {
+            Some(TableRemoval::Drop(table) | TableRemoval::Rename { old: table, .. }) => table,
+            None => name_after(sql, &["DELETE", "FROM"]).filter(|_| !has_keyword(sql, "WHERE"))?,
+        };
+        self.schema.has_keys(&table).then_some(table)
+    }
+
+    /// Whether a statement of the request could run the action of a foreign key.
+    pub fn has_action(&self) -> bool {
+        self.needs.undecided.is_some()
     }
 
     /// Whether the rows of a table must have their parents in that same table.
@@ -115,15 +151,30 @@ impl Review {
             && reaches.iter().any(|it| it.concerns_keys)
     }
 
-    /// Says whether the following statements can be a dump.
-    pub fn allow_dump(&mut self, is_allowed: bool) {
-        self.new_tables = is_allowed.then(|| self.new_tables.take().unwrap_or_default());
+    /// Lets the following statements be a dump, which may also fill the tables of the dump before it.
+    pub fn allow_dump(&mut self) {
+        let created = self.dump.take().map(|dump| dump.created).unwrap_or_default();
+        self.dump = Some(Dump { created, ..Dump::default() });
+    }
+
+    /// Says that the following statements are no dump.
+    pub fn rule_out_dump(&mut self) {
+        self.dump = None;
+    }
+
+    /// Takes over the verdict of `whole`, which has read the following statements ahead. If they are a dump, it may
+    /// drop a parent table long before the children.
+    pub fn expect(&mut self, whole: &Self) {
+        match (&mut self.dump, &whole.dump) {
+            (Some(dump), Some(later)) if whole.is_dump() => dump.dropped.clone_from(&later.dropped),
+            _ => self.rule_out_dump(),
+        }
     }
 
     /// Forgets what the earlier statements need, because they were sent.
     pub fn begin_request(&mut self) {
         self.needs = Needs::default();
-        self.savepoints.clear();
+        self.savepoints = Savepoints::default();
         self.dependents.clear();
     }
 
@@ -153,7 +204,7 @@ impl Review {
             let matters = needs.writes_rows || needs.concerns_keys || needs.removes_parent;
             return Ok((may_be_enforced && matters).then_some(DISABLE));
         }
-        if self.nodes_enforce || self.is_dump() && needs.writes_rows {
+        if self.nodes_enforce || self.is_dump() && (needs.writes_rows || needs.removes_parent) {
             return Ok(None);
         }
         if let (None, Some(undecided)) = (self.choice, &needs.undecided) {
@@ -191,8 +242,8 @@ impl Review {
             "insert" | "replace" | "update" | "delete" | "with" => self.add_write(sql),
             "create" => {
                 let table = self.schema_mut().create(sql);
-                if let Some(new_tables) = &mut self.new_tables {
-                    new_tables.extend(table);
+                if let Some(dump) = &mut self.dump {
+                    dump.created.extend(table);
                 }
             }
             "drop" | "alter" => self.add_schema_change(sql),
@@ -225,8 +276,8 @@ impl Review {
             }
 
             // A dump may also write to internal and shadow tables, which the schema does not list.
-            self.new_tables.take_if(|new_tables| {
-                let is_filled = |table: &String| is_insert && new_tables.contains(table);
+            self.dump.take_if(|dump| {
+                let is_filled = |table: &String| is_insert && dump.created.contains(table);
                 reach.tables.iter().any(|table| schema.may_have(table) && !is_filled(table))
             });
         }
@@ -242,12 +293,17 @@ impl Review {
             Some(TableRemoval::Drop(table)) if self.schema.may_have(&table) => {
                 let mut children = self.schema.children(&table);
                 self.needs.drops_own_parent |= children.remove(&table);
-                let is_parent = !children.is_empty() || self.schema.is_unreadable();
-                self.needs.removes_parent |= is_parent;
+                self.needs.removes_parent |= !children.is_empty() || self.schema.is_unreadable();
+                self.dump.take_if(|_| self.schema.is_unreadable());
+                if let Some(Dump { created, dropped, stranded }) = &mut self.dump {
+                    let is_other =
+                        |child: &&String| !created.contains(*child) && !dropped.contains(*child);
+                    stranded.extend(children.iter().filter(is_other).cloned());
+                    stranded.remove(&table);
+                    dropped.insert(table.clone());
+                }
                 self.dependents.remove(&table);
                 self.dependents.extend(children);
-                // A dump may begin by dropping its own tables, as long as that leaves no orphan.
-                self.new_tables.take_if(|_| is_parent);
                 self.schema_mut().drop_table(&table);
             }
             Some(TableRemoval::Drop(_)) => {}
@@ -261,14 +317,14 @@ impl Review {
                 if self.dependents.remove(&old) {
                     self.dependents.insert(new.clone());
                 }
-                self.new_tables = None;
+                self.dump = None;
                 self.schema_mut().rename_table(&old, &new, is_legacy);
             }
             None => {
                 self.schema_mut().drop_other(sql);
                 if let Some((table, concerns_keys)) = self.schema_mut().alter_column(sql) {
                     self.needs.concerns_keys |= concerns_keys;
-                    self.new_tables.take_if(|new_tables| !new_tables.contains(&table));
+                    self.dump.take_if(|dump| !dump.created.contains(&table));
                 }
             }
         }
@@ -283,34 +339,17 @@ impl Review {
             }
         } else if name.eq_ignore_ascii_case("foreign_keys") {
             // SQLite ignores a new value within a transaction. A query must show the tool's choice.
-            self.needs.has_own_pragma |= has_argument && self.savepoints.is_empty();
+            self.needs.has_own_pragma |= has_argument && !self.savepoints.is_open();
             self.needs.concerns_keys |= !has_argument;
         }
     }
 
     fn add_transaction_control(&mut self, sql: &str) {
-        let depth_of = |name: &str| {
-            let has_name = |open: &Option<String>| {
-                open.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(name))
-            };
-            self.savepoints.iter().rposition(|(open, _)| has_name(open)).unwrap_or(usize::MAX)
-        };
-        let (restored, remaining) = match kind(sql) {
-            Kind::Begin => return self.savepoints.push((None, Arc::clone(&self.schema))),
-            Kind::Savepoint { name } => {
-                return self.savepoints.push((Some(name.into_owned()), Arc::clone(&self.schema)));
-            }
-            Kind::Commit => (None, 0),
-            Kind::Release { name } => (None, depth_of(&name)),
-            Kind::Rollback => (Some(0), 0),
-            Kind::RollbackTo { name } => (Some(depth_of(&name)), depth_of(&name).saturating_add(1)),
-            _ => return,
-        };
-        if let Some((_, schema)) = restored.and_then(|depth| self.savepoints.get(depth)) {
-            self.schema = Arc::clone(schema);
+        let kind = kind(sql);
+        self.savepoints.follow(&kind, &mut self.schema);
+        if matches!(kind, Kind::Rollback | Kind::RollbackTo { .. }) {
             self.reaches.clear();
         }
-        self.savepoints.truncate(remaining);
     }
 }
 

@@ -209,6 +209,16 @@ impl Schema {
         self.references(parent).map(|(child, _)| child.clone()).collect()
     }
 
+    /// Whether a table may have or receive a foreign key.
+    pub(super) fn has_keys(&self, table: &str) -> bool {
+        match self.tables.get(table) {
+            Some(definition) => {
+                foreign_keys(definition).count() + self.references(table).count() > 0
+            }
+            None => self.may_have(table),
+        }
+    }
+
     /// Whether a table refers to one that does not exist.
     pub(super) fn lacks_parent(&self, child: &str) -> bool {
         let mut keys = self.tables.get(child).into_iter().flat_map(foreign_keys);

@@ -118,7 +118,13 @@ fn a_dump_is_sent_as_it_is() {
     assert_eq!(decide(Review::new(schema(), false, Some(true)), dump), None);
     let rerun = "DROP TABLE seats; DROP TABLE teams; CREATE TABLE seats (team REFERENCES teams);
         CREATE TABLE teams (id PRIMARY KEY); INSERT INTO seats VALUES (1); INSERT INTO teams VALUES (1)";
-    check(None, &[rerun]);
+    let parents_first = "DROP TABLE teams; CREATE TABLE teams (id PRIMARY KEY); DROP TABLE seats;
+        CREATE TABLE seats (team REFERENCES teams); INSERT INTO seats VALUES (1)";
+    check(None, &[rerun, parents_first]);
+    check(
+        Some(ENFORCE_EXCEPT_DROP),
+        &["DROP TABLE teams; CREATE TABLE teams (id); INSERT INTO teams VALUES (1)"],
+    );
     check(REFUSED, &[&format!("{dump} INSERT INTO log VALUES (1)")]);
     check(
         Some(ENFORCE),

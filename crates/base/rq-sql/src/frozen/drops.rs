@@ -66,7 +66,7 @@ impl TableRemoval {
 }
 
 /// Runs a query whose values are all text.
-type Query<'a, E> = &'a mut dyn FnMut(&str) -> Result<Vec<Vec<String>>, E>;
+pub(super) type Query<'a, E> = &'a mut dyn FnMut(&str) -> Result<Vec<Vec<String>>, E>;
 
 /// Compares the orphans before and after a transaction.
 ///
@@ -126,6 +126,23 @@ impl OrphanCheck {
 
 /// For each foreign key to `parent`, its table and the query for the keys that `parent` lacks.
 fn missing_key_queries<E>(parent: &str, query: Query<'_, E>) -> Result<Vec<(String, String)>, E> {
+    let distinct_keys =
+        |Orphans { child, key, source }| (child, format!("SELECT DISTINCT {key} {source}"));
+    Ok(orphans_of(parent, query)?.into_iter().map(distinct_keys).collect())
+}
+
+/// The parts of a query for the orphans of one foreign key.
+pub(super) struct Orphans {
+    /// The table that has the foreign key.
+    pub(super) child: String,
+    /// The expression for the missing key.
+    pub(super) key: String,
+    /// The clauses `FROM` and `WHERE`.
+    pub(super) source: String,
+}
+
+/// Describes the orphans of each foreign key to `parent`.
+pub(super) fn orphans_of<E>(parent: &str, query: Query<'_, E>) -> Result<Vec<Orphans>, E> {
     // A foreign key without parent columns refers to the primary key.
     let columns = query(&format!(
         r#"SELECT child.name, CAST(key.id AS TEXT), key."from", ifnull((
@@ -161,13 +178,15 @@ fn missing_key_queries<E>(parent: &str, query: Query<'_, E>) -> Result<Vec<(Stri
                 matches.join(" AND ")
             ));
         }
-        let sql = format!(
-            "SELECT DISTINCT {} FROM main.{} AS child WHERE {}",
-            values.join(" || ',' || "),
-            quote_identifier(table),
-            conditions.join(" AND ")
-        );
-        queries.push((table.to_owned(), sql));
+        queries.push(Orphans {
+            child: table.to_owned(),
+            key: values.join(" || ',' || "),
+            source: format!(
+                "FROM main.{} AS child WHERE {}",
+                quote_identifier(table),
+                conditions.join(" AND ")
+            ),
+        });
     }
     Ok(queries)
 }

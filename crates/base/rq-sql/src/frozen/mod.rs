@@ -21,6 +21,7 @@ pub mod split;
 pub mod alter_column;
 pub(crate) mod cursor;
 pub mod drops;
+pub mod orphans;
 pub(crate) mod spelling;
 pub mod table;
 

@@ -15,6 +15,7 @@ use rq_sql::frozen::{
         SpaceExceeded, StepsExceeded, is_missing_column_in_expression, is_not_authorized,
         is_unexpected_token,
     },
+    orphans::OrphanCount,
     quoting::{quote_identifier, quote_text},
     split::statements,
     table::TableDefinition,
@@ -150,6 +151,33 @@ fn the_search_for_orphans_is_frozen() {
     let Ok(violation) = check.find_violation(&mut query);
     queries.push(violation.unwrap());
     assert_eq!(digest(queries.into_iter()), "f89282ad48ed3d5e");
+}
+
+/// This digest is that of rules 12.
+#[test]
+fn the_count_of_orphans_is_frozen() {
+    let mut queries = Vec::new();
+    let mut query = |sql: &str| {
+        queries.push(sql.to_owned());
+        let row: &[&str] = match sql {
+            _ if sql.contains("pragma_table_xinfo") => &["child", "0", "a", "x"],
+            _ if sql.contains("pragma_foreign_key_list") => &["parent"],
+            // The last query finds one more row with a key that was missing before.
+            _ if sql.contains("LIMIT") => &["key", "2"],
+            _ => &["key", "1"],
+        };
+        Ok::<_, Infallible>(vec![row.iter().map(|text| (*text).to_owned()).collect()])
+    };
+
+    let mut count = OrphanCount::default();
+    let Ok(()) = count.before_write("child", &mut query);
+    let Ok(()) = count.before_removal(
+        &TableRemoval::parse("ALTER TABLE parent RENAME TO old").unwrap(),
+        &mut query,
+    );
+    let Ok(violation) = count.find_violation(&mut query);
+    queries.push(violation.unwrap());
+    assert_eq!(digest(queries.into_iter()), "DIGEST");
 }
 
 #[test]

@@ -85,7 +85,7 @@ impl Sender<'_> {
     /// The PRAGMAs that must precede a batch.
     pub(super) fn settings(&mut self, batch: &Batch) -> Result<Vec<Statement>, Failure> {
         self.review.begin_request();
-        self.review.allow_dump(false);
+        self.review.rule_out_dump();
         for same in batch.inserts.groups.chunk_by(|a, b| Arc::ptr_eq(&a.0, &b.0)) {
             self.review.add(&same[0].0.sql(1));
         }

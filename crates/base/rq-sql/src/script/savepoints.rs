@@ -1,0 +1,90 @@
+//! Follows the transactions that a script itself begins.
+
+use crate::classify::{Kind, kind};
+
+/// The open transaction and its savepoints, each with a state of type `T` at its start.
+#[derive(Clone, Debug)]
+pub struct Savepoints<T = ()> {
+    /// Outermost first. `BEGIN` has no name.
+    open: Vec<(Option<String>, T)>,
+}
+
+/// What a statement does to the transaction as a whole.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Transition {
+    /// Nothing, although it may change the savepoints within it.
+    None,
+    /// It begins the transaction.
+    Begins,
+    /// It commits the transaction.
+    Commits,
+    /// It rolls the whole transaction back.
+    RollsBack,
+    /// It is a `BEGIN` within a transaction, or the end of one that is not open.
+    Misplaced,
+}
+
+impl<T> Default for Savepoints<T> {
+    fn default() -> Self {
+        Self { open: Vec::new() }
+    }
+}
+
+impl<T: Clone> Savepoints<T> {
+    /// Whether a transaction is open.
+    pub fn is_open(&self) -> bool {
+        !self.open.is_empty()
+    }
+
+    /// Follows a statement of this kind. A rollback restores `state`.
+    pub fn follow(&mut self, kind: &Kind<'_>, state: &mut T) -> Transition {
+        let was_open = self.is_open();
+        match kind {
+            Kind::Begin if was_open => return Transition::Misplaced,
+            Kind::Commit | Kind::Rollback if !was_open => return Transition::Misplaced,
+            Kind::Begin => self.open.push((None, state.clone())),
+            Kind::Savepoint { name } => self.open.push((Some(name.to_string()), state.clone())),
+            Kind::Commit => self.open.clear(),
+            Kind::Release { name } => self.open.truncate(self.depth_of(name).unwrap_or(usize::MAX)),
+            Kind::Rollback => {
+                state.clone_from(&self.open[0].1);
+                self.open.clear();
+                return Transition::RollsBack;
+            }
+            Kind::RollbackTo { name } => {
+                if let Some(depth) = self.depth_of(name) {
+                    state.clone_from(&self.open[depth].1);
+                    self.open.truncate(depth + 1);
+                }
+            }
+            _ => {}
+        }
+        match (was_open, self.is_open()) {
+            (false, true) => Transition::Begins,
+            (true, false) => Transition::Commits,
+            _ => Transition::None,
+        }
+    }
+
+    fn depth_of(&self, name: &str) -> Option<usize> {
+        let has_name =
+            |open: &Option<String>| open.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(name));
+        self.open.iter().rposition(|(open, _)| has_name(open))
+    }
+}
+
+impl Savepoints {
+    /// Follows a statement, and returns the statements that have its effect within a larger transaction.
+    /// Returns `None` for one that is [misplaced](Transition::Misplaced), which must not be run there.
+    pub fn enclose<'a>(&mut self, sql: &'a str) -> Option<Vec<&'a str>> {
+        let kind = kind(sql);
+        Some(match self.follow(&kind, &mut ()) {
+            Transition::None => vec![sql],
+            Transition::Begins if kind == Kind::Begin => vec!["SAVEPOINT rq_script"],
+            Transition::Begins => vec!["SAVEPOINT rq_script", sql],
+            Transition::Commits => vec!["RELEASE rq_script"],
+            Transition::RollsBack => vec!["ROLLBACK TO rq_script", "RELEASE rq_script"],
+            Transition::Misplaced => return None,
+        })
+    }
+}
