@@ -42,6 +42,8 @@ const PROLOGUES: &[(&str, &str)] = &[
     // The check of a foreign key is not a search (`src/c/searches.c`).
     ("fkLookupParent", "RQ_COMPILES_CONSTRAINT;"),
     ("fkScanChildren", "RQ_COMPILES_CONSTRAINT;"),
+    // A transaction whose orphans are counted at its commit (`src/apply/execute/orphans.rs`).
+    ("sqlite3FkCheck", "if( pParse->db->rq_skips_key_checks ) return;"),
     // The budget of disk space (`src/c/space.c`).
     ("sqlite3PagerWrite", "int rq_rc = rq_count_write(pPg); if( rq_rc ) return rq_rc;"),
     ("sqlite3PagerSavepoint", "if( op==SAVEPOINT_RELEASE ) rq_count_release(pPager, iSavepoint);"),
@@ -195,6 +197,23 @@ const FILE_CHECK: &[(&str, &str)] = &[(
       && sqlite3_get_clientdata(db, \"rq_skips_row_checks\") ) continue;\n        if( HasRowid(pTab) ){",
 )];
 
+/// Texts that are replaced, so that a script has the effect that it has on a connection of its own.
+const SCRIPTS: &[(&str, &str)] = &[
+    ("\nstruct sqlite3 {", "\nstruct sqlite3 { u8 rq_skips_key_checks, rq_requires_insert;"),
+    // `RESTRICT` is a check too, although SQLite compiles it as an action.
+    (
+        "action==OE_Restrict && (db->flags & SQLITE_DeferFKs)",
+        "action==OE_Restrict && (db->rq_skips_key_checks || (db->flags & SQLITE_DeferFKs))",
+    ),
+    // A write must not store the 0 with which `last_insert_rowid()` starts, unless a row has that ID.
+    (
+        "sqlite3_result_int64(context, sqlite3_last_insert_rowid(db));",
+        "if( !rq_refuse_missing_rowid(context) ) sqlite3_result_int64(context, db->lastRowid);",
+    ),
+    ("db->lastRowid = x.nKey;", "{ db->lastRowid = x.nKey; db->rq_requires_insert &= x.nKey!=0; }"),
+    ("db->lastRowid = rowid;", "db->lastRowid = rowid; db->rq_requires_insert &= rowid!=0;"),
+];
+
 /// Texts that are replaced, so that entries of older rules store the values that their SQLite stored.
 const OLDER_RULES: &[(&str, &str)] = &[
     // The text 'Inf' was 0 as a number.
@@ -297,8 +316,15 @@ pub(crate) fn apply(mut source: String) -> String {
     for (body, prologue) in prologues.into_iter().rev() {
         source.insert_str(body, prologue);
     }
-    let replacements =
-        [CORRECTIONS, WAL_IO, WHOLE_CHECKPOINTS, FILE_CHECK, OLDER_RULES, charges::REPLACEMENTS];
+    let replacements = [
+        CORRECTIONS,
+        WAL_IO,
+        WHOLE_CHECKPOINTS,
+        FILE_CHECK,
+        SCRIPTS,
+        OLDER_RULES,
+        charges::REPLACEMENTS,
+    ];
     for (old, new) in replacements.concat() {
         let start = offset_of(&source, old);
         source.replace_range(start..start + old.len(), new);

@@ -14,7 +14,7 @@ use std::{
     },
 };
 
-use rq_sql::schema::ObjectKind;
+use rq_sql::{frozen::orphans::DEFERRING_PRAGMA, schema::ObjectKind};
 use rq_sync::lock;
 use rusqlite::{
     Connection,
@@ -27,7 +27,7 @@ use crate::{
     error::SqliteError,
     file::state::TABLE as STATE_TABLE,
     functions::DENIED_FUNCTIONS,
-    rules::{PLAIN_SQL, RULES_5, RULES_8},
+    rules::{PLAIN_SQL, RULES_5, RULES_8, RULES_12},
     statement::pragma::{self, DatabaseSettings, Verdict},
 };
 
@@ -65,6 +65,8 @@ pub(crate) struct Authorizer {
     /// Whether SQL other than a client's has written the statistics, as a trigger can on a table in
     /// which an extension's virtual table stores its rows at the commit.
     has_written_statistics: AtomicBool,
+    /// Whether [`StatementFacts::written_tables`] is filled.
+    lists_written_tables: AtomicBool,
     /// The names of the schema's virtual tables, in lower case.
     virtual_tables: Mutex<HashSet<String>>,
     /// The modules of extensions, in lower case.
@@ -96,6 +98,7 @@ impl Authorizer {
             database_settings: Mutex::new(database_settings),
             observations: Mutex::default(),
             has_written_statistics: AtomicBool::new(false),
+            lists_written_tables: AtomicBool::new(false),
             virtual_tables: Mutex::default(),
             modules: Mutex::default(),
             other_functions: allowed::other_functions(writer)?,
@@ -125,6 +128,11 @@ impl Authorizer {
     /// The apply rules by which statements are checked.
     pub(crate) fn rules(&self) -> u32 {
         lock(&self.database_settings).rules
+    }
+
+    /// Sets whether [`StatementFacts::written_tables`] is filled.
+    pub(crate) fn list_written_tables(&self, lists: bool) {
+        self.lists_written_tables.store(lists, Ordering::Relaxed);
     }
 
     /// Sets the names of the schema's virtual tables.
@@ -178,6 +186,13 @@ impl Authorizer {
         {
             observations.facts.uses_virtual_tables |=
                 self.is_virtual_table(table_name) || pragma::is_table(table_name);
+        }
+        if let AuthAction::Insert { table_name }
+        | AuthAction::Update { table_name, .. }
+        | AuthAction::Delete { table_name } = context.action
+            && self.lists_written_tables.load(Ordering::Relaxed)
+        {
+            observations.facts.written_tables.insert(table_name.to_ascii_lowercase());
         }
         if let AuthAction::CreateVtable { module_name, .. } = context.action
             && lock(&self.modules).contains(&module_name.to_ascii_lowercase())
@@ -306,6 +321,13 @@ fn check_pragma(
     facts.pragma = Some(Pragma::Plain);
     // An integrity check reads virtual tables.
     facts.uses_virtual_tables = true;
+    if now.rules >= RULES_12
+        && pragma_name.eq_ignore_ascii_case(DEFERRING_PRAGMA)
+        && pragma_value.is_some_and(pragma::is_true)
+    {
+        facts.pragma = Some(Pragma::DefersOrphanCheck);
+        return Ok(Authorization::Ignore);
+    }
     match pragma::decide(pragma_name, pragma_value, now) {
         Verdict::Run => {}
         Verdict::Shrinks => facts.pragma = Some(Pragma::Shrinks),

@@ -244,7 +244,7 @@ impl Writer {
     pub fn finish_dry_run(&mut self, cancel: &CancelFlag) -> Result<EntryTransaction, DryRunError> {
         let run = self.dry_run.take().ok_or(DryRunError::Closed)?;
         let (violation, effect) = self.continue_dry_run(run, false, cancel, |execution| {
-            Ok((execution.commit_error(), execution.effect()?))
+            Ok((execution.commit_error()?, execution.effect()?))
         })?;
         if let Some(error) = violation {
             return Err(DryRunError::Violation(Box::new(TimedOutcome::failure(error, 0))));

@@ -14,6 +14,7 @@ mod drops;
 mod failure;
 pub(crate) mod interactive;
 mod migration;
+mod orphans;
 mod outcome;
 mod schema_limit;
 
@@ -25,6 +26,7 @@ use rusqlite::ffi;
 use self::{
     drops::DropException,
     failure::{StatementFailure, not_authorized},
+    orphans::DeferredCheck,
 };
 use crate::{
     apply::{
@@ -40,9 +42,10 @@ use crate::{
     },
     entry::{EntryRequest, Mode, RESULTS_TOO_LARGE, RequestOutcome, Settings, TimedOutcome},
     error::SqliteError,
+    functions,
     limits::meter::Meter,
     memory::{self, large_writes::LargeWrite},
-    rules::PLAIN_SQL,
+    rules::{PLAIN_SQL, RULES_12},
     statement::{
         bind::Arguments,
         complexity::{copied_bytes, values_memory_limit},
@@ -70,7 +73,10 @@ pub(crate) struct Execution<'a> {
     /// The remaining compilation budget.
     compile_steps_left: u64,
     transaction: ClientTransaction,
+    /// Whether the nodes enforce foreign keys, whatever the session of the request has chosen.
+    nodes_enforce_keys: bool,
     drops: DropException,
+    deferred_check: Option<Box<DeferredCheck>>,
     /// The offset of the last statement within its statement string.
     statement_offset: usize,
     /// The memory limit for the values of the current statement.
@@ -103,6 +109,7 @@ impl<'a> Execution<'a> {
         mut settings: Settings,
         mut collector: Option<&'a mut Collector>,
     ) -> Self {
+        let nodes_enforce_keys = settings.foreign_keys;
         if let Mode::Session(state) = request.mode {
             settings.foreign_keys = state.foreign_keys;
         }
@@ -119,7 +126,9 @@ impl<'a> Execution<'a> {
             steps_left: settings.budget.steps,
             compile_steps_left: settings.budget.steps,
             transaction: ClientTransaction::new(request.transaction),
+            nodes_enforce_keys,
             drops: DropException::default(),
+            deferred_check: None,
             statement_offset: 0,
             values_memory: settings.budget.memory,
             has_partial_changes: false,
@@ -191,6 +200,8 @@ impl<'a> Execution<'a> {
         self.session.begin_request(self.number as u64, self.settings)?;
         if let Mode::Session(state) = self.request.mode {
             self.session.set_counters(state.counters);
+        } else if self.session.rules() >= RULES_12 {
+            functions::require_insert(self.session.connection(), true);
         }
         if self.plan.exact_pages {
             self.session.limit_pages(self.settings.budget)?;
@@ -317,6 +328,9 @@ impl<'a> Execution<'a> {
                 }
                 continue;
             }
+            if let Err(error) = self.watch_removal(rest)? {
+                return Ok(Err(error));
+            }
             self.apply_drop_exception(rest)?;
             let mut compiled = match self.compile(&mut text) {
                 Ok(compiled) => compiled,
@@ -419,11 +433,14 @@ impl<'a> Execution<'a> {
                 return self.run_control(control);
             }
             if let Some(setting) = statement.facts.setting {
-                self.set(setting)?;
-                return Ok(self.done_result());
+                return self.run_setting(setting);
             }
             match statement.facts.pragma {
                 Some(Pragma::Optimizes) => return self.optimize(),
+                Some(Pragma::DefersOrphanCheck) => {
+                    self.defer_orphan_check();
+                    return Ok(self.done_result());
+                }
                 Some(Pragma::Echoes(name, number)) => {
                     return Ok(Ok(self.echo_outcome(name, number)));
                 }
@@ -433,6 +450,9 @@ impl<'a> Execution<'a> {
             }
             if statement.facts.temporary {
                 self.session.record_temporary_write();
+            }
+            if let Err(error) = self.watch_writes(&statement.facts)? {
+                return Ok(Err(error));
             }
         }
         if statement.facts.pragma == Some(Pragma::Shrinks) && self.session.has_auto_vacuum()? {

@@ -4,6 +4,8 @@
 //! not guesses about its text. Only what the client wrote itself counts here, not what triggers and
 //! foreign keys do on its behalf, unless a field says otherwise.
 
+use std::collections::BTreeSet;
+
 use rq_sql::schema::ObjectKind;
 
 use crate::statement::pragma::Setting;
@@ -22,6 +24,9 @@ pub(crate) struct StatementFacts {
     pub(crate) updates: bool,
     /// The table that the statement deletes rows from.
     pub(crate) deletes: Option<String>,
+    /// The lowercase names of all tables that the statement writes, also through triggers and foreign keys. They are
+    /// listed only while the checks of foreign keys are skipped.
+    pub(crate) written_tables: BTreeSet<String>,
     /// How the statement changes the schema or the planner's statistics, both of which a connection caches. Changes to
     /// statistics made by triggers are included.
     pub(crate) schema: Schema,
@@ -114,6 +119,8 @@ pub(crate) enum Pragma {
     Alters,
     /// Refreshes statistics; the engine does this instead of SQLite.
     Optimizes,
+    /// Makes the engine count orphans at the commit, instead of checking each statement.
+    DefersOrphanCheck,
     /// Returns the value it was given, in the named column; SQLite does nothing.
     Echoes(&'static str, i64),
 }

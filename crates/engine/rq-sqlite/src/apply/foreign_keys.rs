@@ -1,4 +1,4 @@
-//! Checks whether foreign keys are currently violated. For deferred ones, only SQLite's C interface provides this.
+//! Controls the checks of foreign keys, and reads their state, where SQL offers no way to do so.
 
 #![expect(unsafe_code, reason = "reads counters of SQLite that rusqlite does not wrap")]
 
@@ -10,6 +10,15 @@ use crate::{connection::name_at, error::SqliteError};
 
 unsafe extern "C" {
     fn rq_has_negative_violations(database: *mut ffi::sqlite3) -> c_int;
+    fn rq_skip_key_checks(database: *mut ffi::sqlite3, skips: c_int);
+}
+
+/// Sets whether statements are compiled without the checks of foreign keys. Their actions still run.
+pub(crate) fn skip_checks(connection: &Connection, skips: bool) {
+    // SAFETY: the handle is used only for the next call while the connection is borrowed.
+    let database = unsafe { connection.handle() };
+    // SAFETY: the connection is alive and used by this thread.
+    unsafe { rq_skip_key_checks(database, skips.into()) };
 }
 
 /// Runs a query of an [`OrphanCheck`](rq_sql::frozen::drops::OrphanCheck).

@@ -115,7 +115,7 @@ impl Writer {
         let mut writes = Vec::new();
         let rejection = match replay(&mut execution, transcript, true, valid_at, &mut writes) {
             Ok(_) => execution
-                .commit_error()
+                .commit_error()?
                 .map(|error| DryRunError::Violation(Box::new(TimedOutcome::failure(error, 0)))),
             // A member that lacks the disk space beside the others may fit into an entry of its own.
             Err(DryRunStop::Mismatch(conflict)) if !execution.is_out_of_space() => Some(conflict),

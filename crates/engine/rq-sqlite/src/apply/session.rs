@@ -115,6 +115,8 @@ struct ForeignKeys {
     enforced: bool,
     /// Whether `defer_foreign_keys` is on.
     deferred: bool,
+    /// Whether the checks are skipped, because the orphans are counted at the commit.
+    skips_checks: bool,
 }
 
 #[derive(Debug)]
@@ -190,7 +192,7 @@ impl WriterConnection {
             ids: RefCell::new(ids),
             tree_versions: TreeVersions::default(),
             page_size,
-            foreign_keys: ForeignKeys { enforced, deferred: false },
+            foreign_keys: ForeignKeys { enforced, deferred: false, skips_checks: false },
             changes,
             schema_is_stale: false,
             parsed: Some(parsed),

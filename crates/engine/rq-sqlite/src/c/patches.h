@@ -62,6 +62,7 @@ static inline int rq_must_stop(void){
 
 struct sqlite3_context;
 static int rq_local_time(struct sqlite3_context *context, long long seconds, void *fields);
+static int rq_refuse_missing_rowid(struct sqlite3_context *context);
 
 struct WhereLoopBuilder;
 static int rq_authorize_scan(struct WhereLoopBuilder *builder);

@@ -32,6 +32,28 @@ static int rq_local_time(sqlite3_context *context, long long seconds, void *fiel
   return gmtime_r(&time, fields)==0;
 }
 
+/* Sets whether a write fails if it calls last_insert_rowid() before an insert has given that a value. */
+void rq_require_insert(sqlite3 *db, int is_required){
+  db->rq_requires_insert = is_required!=0;
+}
+
+/* Fails a call of last_insert_rowid() as rq_require_insert() says, and returns whether it has. */
+static int rq_refuse_missing_rowid(sqlite3_context *context){
+  sqlite3 *db = sqlite3_context_db_handle(context);
+  if( !db->rq_requires_insert || db->lastRowid!=0 || context->pVdbe==0 || context->pVdbe->readOnly ) return 0;
+  sqlite3_result_error(context, "last_insert_rowid() would be 0, because it only sees the inserts of its own "
+    "request: send the insert and this statement in one request, or use RETURNING", -1);
+  return 1;
+}
+
+/* Sets whether statements are compiled without the checks of foreign keys. Their actions still run. */
+void rq_skip_key_checks(sqlite3 *db, int skips){
+  sqlite3_mutex_enter(db->mutex);
+  db->rq_skips_key_checks = skips!=0;
+  sqlite3ExpirePreparedStatements(db, 0);
+  sqlite3_mutex_leave(db->mutex);
+}
+
 /* Renames a table in the schema as rules 1 to 4 do. The order of the changes decides the layout of the pages. */
 static void rq_rename_in_two_passes(Parse *parse, int database, const char *from, const char *to){
   const char *schema = parse->db->aDb[database].zDbSName;

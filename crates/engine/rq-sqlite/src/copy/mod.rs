@@ -16,3 +16,4 @@ mod schema_model;
 pub(crate) mod script;
 pub(crate) mod stored_state;
 pub(crate) mod survey;
+mod tool_keys;

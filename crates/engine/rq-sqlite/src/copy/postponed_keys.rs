@@ -3,36 +3,25 @@
 //! Many exports list children before their parents. `defer_foreign_keys` does not help them, because the parent table may
 //! not exist yet. So an `INSERT` into a table that the script has created runs without enforcement, and the table is checked
 //! later. Statements that could cause a foreign key action, such as a cascade, always run with enforcement.
-//!
-//! The same holds if one of rq's tools has turned enforcement on. Its exception for `DROP TABLE` is checked at the end.
 
 use std::collections::BTreeMap;
 
 use rq_sql::{
     classify::{Kind, begins_with, kind},
     export::{created_table, has_keyword, inserted_table, triggering_table},
-    foreign_keys::{ENFORCE, OrphanCheck, TableRemoval, drop_exception_length},
 };
 use rusqlite::{Connection, OptionalExtension as _, config::DbConfig};
 
-use crate::{
-    apply::foreign_keys::{has_deferred_violations, query_texts},
-    error::SqliteError,
-};
+use crate::{apply::foreign_keys::has_deferred_violations, error::SqliteError};
 
 /// Unlike the PRAGMA, this option takes effect within a transaction.
-const ENFORCEMENT: DbConfig = DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY;
+pub(super) const ENFORCEMENT: DbConfig = DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY;
 
 /// The tables whose foreign keys a script has yet to check.
 pub(super) struct PostponedKeys {
     /// Whether foreign keys are enforced by default, and the script has not made its own choice.
     is_active: bool,
     tables: BTreeMap<String, ChildTable>,
-    /// Whether `DROP TABLE` runs without enforcement.
-    has_drop_exception: bool,
-    orphans: OrphanCheck,
-    /// The line and the text of the first statement that has used the exception.
-    first_drop: Option<(usize, String)>,
 }
 
 /// A table with foreign keys that the script has created.
@@ -45,22 +34,14 @@ pub(super) struct ChildTable {
 
 impl PostponedKeys {
     pub(super) fn new(enforces_foreign_keys: bool) -> Self {
-        Self {
-            is_active: enforces_foreign_keys,
-            tables: BTreeMap::new(),
-            has_drop_exception: false,
-            orphans: OrphanCheck::default(),
-            first_drop: None,
-        }
+        Self { is_active: enforces_foreign_keys, tables: BTreeMap::new() }
     }
 
     /// Whether the tables must be checked before a statement, which renames one or changes the enforcement.
     pub(super) fn are_due_before(&self, connection: &Connection, statement: &str) -> bool {
         !self.tables.is_empty()
             && (sets_enforcement(connection, statement)
-                || !self.has_drop_exception
-                    && begins_with(statement, &["alter"])
-                    && has_keyword(statement, "RENAME"))
+                || begins_with(statement, &["alter"]) && has_keyword(statement, "RENAME"))
     }
 
     /// Runs a statement that starts on `line`.
@@ -70,30 +51,9 @@ impl PostponedKeys {
         statement: &str,
         line: usize,
     ) -> Result<(), SqliteError> {
-        let is_exception = drop_exception_length(statement).is_some();
-        if is_exception || statement.starts_with(ENFORCE) {
-            if connection.is_autocommit() && !connection.db_config(ENFORCEMENT)? {
-                self.is_active = connection.set_db_config(ENFORCEMENT, true)?;
-                self.has_drop_exception = is_exception;
-            }
-            return Ok(());
-        }
         self.is_active = self.is_active && !sets_enforcement(connection, statement);
         if !self.is_active {
             return Ok(connection.execute_batch(statement)?);
-        }
-
-        if self.has_drop_exception
-            && let Some(removal) = TableRemoval::parse(statement)
-        {
-            self.orphans.before(&removal, &mut |sql| query_texts(connection, sql))?;
-            self.first_drop.get_or_insert_with(|| (line, statement.to_owned()));
-            if let TableRemoval::Rename { old, new } = removal
-                && let Some(table) = self.tables.remove(&old)
-            {
-                self.tables.insert(new, table);
-            }
-            return execute_unenforced(connection, statement);
         }
 
         self.record_definition(connection, statement, line)?;
@@ -106,13 +66,6 @@ impl PostponedKeys {
             return Ok(connection.execute_batch(statement)?);
         }
         execute_unenforced(connection, statement)
-    }
-
-    /// Returns the line and the text of the first drop, and the error, if drops have left a new orphan.
-    pub(super) fn find_new_orphan(&self, connection: &Connection) -> Option<(usize, &str, String)> {
-        let (line, statement) = self.first_drop.as_ref()?;
-        let found = self.orphans.find_violation(&mut |sql| query_texts(connection, sql));
-        Some((*line, statement, found.unwrap_or_else(|error| Some(error.message))?))
     }
 
     /// Checks the tables, whose later rows are then enforced at once. Returns the first table that fails, with the reason.
@@ -152,7 +105,10 @@ impl PostponedKeys {
     }
 }
 
-fn execute_unenforced(connection: &Connection, statement: &str) -> Result<(), SqliteError> {
+pub(super) fn execute_unenforced(
+    connection: &Connection,
+    statement: &str,
+) -> Result<(), SqliteError> {
     connection.set_db_config(ENFORCEMENT, false)?;
     let result = connection.execute_batch(statement);
     connection.set_db_config(ENFORCEMENT, true)?;
@@ -160,7 +116,7 @@ fn execute_unenforced(connection: &Connection, statement: &str) -> Result<(), Sq
 }
 
 /// Whether a statement turns foreign keys on or off. SQLite ignores that within a transaction.
-fn sets_enforcement(connection: &Connection, statement: &str) -> bool {
+pub(super) fn sets_enforcement(connection: &Connection, statement: &str) -> bool {
     connection.is_autocommit()
         && matches!(kind(statement), Kind::Pragma { name, has_argument: true, .. } if name.eq_ignore_ascii_case("foreign_keys"))
 }

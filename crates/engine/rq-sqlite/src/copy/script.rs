@@ -30,7 +30,11 @@ use thiserror::Error;
 
 use crate::{
     connection::{Access, VfsConnection, hooks, open_copy},
-    copy::{alter_column, postponed_keys::PostponedKeys},
+    copy::{
+        alter_column,
+        postponed_keys::{PostponedKeys, sets_enforcement},
+        tool_keys::ToolKeys,
+    },
     error::{LocalKind, OpenError, SqliteError},
     extension::functions::ExtensionFunctions,
     library::prepare_library,
@@ -191,6 +195,7 @@ fn run_all(
         lines: 0,
         is_rolled_back: false,
         keys: PostponedKeys::new(foreign_keys),
+        tool_keys: None,
         kind,
     };
     let (mut splitter, mut rest) = (Splitter::new(), Vec::new());
@@ -270,8 +275,8 @@ fn finish(
             SqliteError::from(error).into_open_error(database, "writing the header")
         })?;
     }
-    if let Some((line, statement, message)) = position.keys.find_new_orphan(connection) {
-        return Err(ScriptError::in_statement(line, statement, message));
+    if let Some(keys) = position.tool_keys {
+        keys.finish(connection)?;
     }
     check_foreign_keys(connection, &mut position.keys)
 }
@@ -294,6 +299,7 @@ struct ScriptPosition {
     /// Whether the last statement was a ROLLBACK.
     is_rolled_back: bool,
     keys: PostponedKeys,
+    tool_keys: Option<ToolKeys>,
     kind: ScriptKind,
 }
 
@@ -354,12 +360,15 @@ fn run(
     {
         return Err(ScriptError::in_statement(line, text, reason));
     }
+    if let Some(keys) = position.tool_keys.take_if(|_| sets_enforcement(connection, text)) {
+        keys.finish(connection)?;
+    }
     if position.keys.are_due_before(connection, text) {
         check_foreign_keys(connection, &mut position.keys)?;
     }
     if !statement.is_empty
         && storage_setting(text) != Some(StorageSetting::Tuning)
-        && let Err(error) = execute(connection, text, line, &mut position.keys)
+        && let Err(error) = execute(connection, text, line, position)
         // The name of an internal table is reserved, SQLite has already created the table, or it has none.
         && !(error.local_kind().is_none()
             && (creates_internal_table(text) || inserts_unused_statistics(text)))
@@ -389,7 +398,7 @@ fn execute(
     connection: &Connection,
     sql: &str,
     line: usize,
-    keys: &mut PostponedKeys,
+    position: &mut ScriptPosition,
 ) -> Result<(), SqliteError> {
     // SQLite creates sqlite_sequence with the first counter, and never drops it.
     if deletes_counters(sql) && !connection.table_exists(None, "sqlite_sequence")? {
@@ -398,9 +407,16 @@ fn execute(
         )?;
     }
 
-    match AlterColumn::parse(sql) {
-        Some(statement) => alter_column::run(connection, &statement),
-        None => keys.execute(connection, sql, line),
+    if let Some(statement) = AlterColumn::parse(sql) {
+        return alter_column::run(connection, &statement);
+    }
+    if ToolKeys::is_pragma(sql) {
+        position.tool_keys = ToolKeys::begin(connection, sql)?.or(position.tool_keys.take());
+        return Ok(());
+    }
+    match &mut position.tool_keys {
+        Some(keys) => keys.execute(connection, sql, line),
+        None => position.keys.execute(connection, sql, line),
     }
 }
 

@@ -47,6 +47,7 @@ const RANDOM_BYTE_UNITS: u64 = 12;
 
 unsafe extern "C" {
     fn rq_reset_temporary(database: *mut ffi::sqlite3) -> c_int;
+    fn rq_require_insert(database: *mut ffi::sqlite3, is_required: c_int);
     fn rq_set_changes(database: *mut ffi::sqlite3, changes: i64);
     fn rq_set_case_sensitive_like(database: *mut ffi::sqlite3, on: c_int) -> c_int;
 }
@@ -75,6 +76,14 @@ pub(crate) fn reset_temporary(writer: &Connection) -> bool {
     let database = unsafe { writer.handle() };
     // SAFETY: the connection is alive and used by this thread, and no statement uses the temporary database.
     writer.is_autocommit() && unsafe { rq_reset_temporary(database) } != 0
+}
+
+/// Sets whether a write fails if it calls `last_insert_rowid()` before an insert has given that a value.
+pub(crate) fn require_insert(writer: &Connection, is_required: bool) {
+    // SAFETY: the handle is used only for the next call while the connection is borrowed.
+    let database = unsafe { writer.handle() };
+    // SAFETY: the connection is alive and used by this thread.
+    unsafe { rq_require_insert(database, is_required.into()) };
 }
 
 /// Makes `changes()` return 0.

@@ -20,12 +20,15 @@ impl Execution<'_> {
         })
     }
 
-    pub(super) fn set(&mut self, setting: Setting) -> Result<(), Stop> {
+    pub(super) fn run_setting(&mut self, setting: Setting) -> Result<StatementResult, Stop> {
         match setting {
             // As in SQLite, it has no effect in a transaction.
             Setting::ForeignKeys(_)
                 if self.transaction.is_open() && self.session.rules() >= PLAIN_SQL => {}
             Setting::ForeignKeys(on) => {
+                if let Some(error) = self.end_deferred_check()? {
+                    return Ok(Err(error));
+                }
                 self.drops.is_active = false;
                 self.session.set_foreign_keys(on)?;
             }
@@ -39,6 +42,6 @@ impl Execution<'_> {
                 self.session.set_writable_schema(writable)?;
             }
         }
-        Ok(())
+        Ok(self.done_result())
     }
 }

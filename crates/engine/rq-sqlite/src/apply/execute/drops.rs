@@ -52,6 +52,7 @@ impl Execution<'_> {
         // Outside a transaction, there is nothing that a failed check could roll back.
         if let Some(removal) = removal
             && (self.request.transaction || self.transaction.is_open())
+            && self.deferred_check.is_none()
         {
             let connection = self.session.connection();
             self.drops.orphans.before(&removal, &mut |sql| query_texts(connection, sql))?;
@@ -60,8 +61,11 @@ impl Execution<'_> {
         Ok(())
     }
 
-    /// The error of a transaction whose drops have left a new orphan.
-    pub(super) fn orphan_error(&self) -> Result<Option<SqlError>, Stop> {
+    /// The error of a transaction whose drops or unchecked writes have left a new orphan.
+    pub(super) fn orphan_error(&mut self) -> Result<Option<SqlError>, Stop> {
+        if let Some(error) = self.run_deferred_check()? {
+            return Ok(Some(error));
+        }
         let connection = self.session.connection();
         let message = self.drops.orphans.find_violation(&mut |sql| query_texts(connection, sql))?;
         Ok(message.map(|message| SqlError { message, ..foreign_key_violation() }))

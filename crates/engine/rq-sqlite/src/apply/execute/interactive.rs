@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use rq_sql::{ErrorKind, Origin, Outcome, Rows, SqlError, frozen::token::tokens};
 
-use super::Execution;
+use super::{Execution, orphans::DeferredCheck};
 use crate::{
     apply::effect,
     apply::facts::{Control, Schema},
@@ -27,6 +27,7 @@ pub(crate) struct SuspendedExecution {
     steps_left: u64,
     compile_steps_left: u64,
     transaction: ClientTransaction,
+    deferred_check: Option<Box<DeferredCheck>>,
     writes_schema: bool,
 }
 
@@ -78,6 +79,7 @@ impl Execution<'_> {
             steps_left,
             compile_steps_left,
             transaction,
+            deferred_check,
             writes_schema,
             ..
         } = self;
@@ -86,6 +88,7 @@ impl Execution<'_> {
             steps_left,
             compile_steps_left,
             transaction,
+            deferred_check,
             writes_schema,
         }
     }
@@ -97,6 +100,7 @@ impl Execution<'_> {
             steps_left,
             compile_steps_left,
             transaction,
+            deferred_check,
             writes_schema,
         } = suspended;
         Self {
@@ -104,6 +108,7 @@ impl Execution<'_> {
             steps_left,
             compile_steps_left,
             transaction,
+            deferred_check,
             writes_schema,
             ..self
         }
@@ -263,8 +268,11 @@ impl Execution<'_> {
     }
 
     /// The error that COMMIT would fail with. The transaction stays open after it, as in SQLite.
-    pub(crate) fn commit_error(&self) -> Option<SqlError> {
-        self.session.has_deferred_violations().then(transaction::foreign_key_violation)
+    pub(crate) fn commit_error(&mut self) -> Result<Option<SqlError>, Interruption> {
+        if self.session.has_deferred_violations() {
+            return Ok(Some(transaction::foreign_key_violation()));
+        }
+        self.run_deferred_check().map_err(|stop| self.interruption(stop))
     }
 
     /// Ends the transaction and keeps its effect.

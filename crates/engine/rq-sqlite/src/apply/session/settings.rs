@@ -86,6 +86,8 @@ impl WriterConnection {
     }
 
     pub(super) fn restore_settings(&mut self) -> Result<(), SqliteError> {
+        functions::require_insert(&self.connection, false);
+        self.skip_key_checks(false);
         if self.writes_schema {
             self.set_writable_schema(Writable::Off)?;
         }
@@ -180,6 +182,16 @@ impl WriterConnection {
             self.foreign_keys.enforced = on;
         }
         Ok(())
+    }
+
+    /// Sets whether statements skip the checks of foreign keys, and list the tables that they write.
+    pub(crate) fn skip_key_checks(&mut self, skips: bool) {
+        if self.foreign_keys.skips_checks != skips {
+            self.statements.clear();
+            foreign_keys::skip_checks(&self.connection, skips);
+            self.authorizer.list_written_tables(skips);
+            self.foreign_keys.skips_checks = skips;
+        }
     }
 
     /// Turns `defer_foreign_keys` on or off.
