@@ -88,33 +88,3 @@ impl Annotation {
         }
     }
 }
-
-/// The words with which other tools, and people, announce the statements that revert a migration.
-const DOWN_WORDS: [&str; 6] = ["down", "downs", "downgrade", "rollback", "revert", "undo"];
-
-/// The words that can accompany one of [`DOWN_WORDS`] in a marker.
-const MARKER_WORDS: [&str; 9] =
-    ["begin", "goose", "migrate", "migration", "script", "section", "sql", "start", "statements"];
-
-/// The marker of the tool tern.
-const TERN_MARKER: &str = "---- create above / drop below ----";
-
-/// Whether a line is a comment that only marks the start of the reverting statements, like `-- Down` or `/* undo */`.
-pub(super) fn is_down_marker(line: &[u8]) -> bool {
-    let line = line.trim_ascii_end();
-    let is_comment = line.starts_with(b"--")
-        || line.starts_with(b"#")
-        || line.starts_with(b"/*") && line.ends_with(b"*/");
-    // With a semicolon, it is a statement that was commented out.
-    if !is_comment || line.contains(&b';') {
-        return false;
-    }
-
-    let text = String::from_utf8_lossy(line).to_ascii_lowercase().replace("roll back", "rollback");
-    if text.contains(TERN_MARKER) {
-        return true;
-    }
-    let words = text.split(|character: char| !character.is_alphanumeric());
-    let mut words = words.filter(|word| !word.is_empty() && !MARKER_WORDS.contains(word));
-    words.next().is_some_and(|word| DOWN_WORDS.contains(&word)) && words.next().is_none()
-}

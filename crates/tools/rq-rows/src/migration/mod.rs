@@ -8,6 +8,7 @@
 //! return.
 
 mod annotation;
+mod marker;
 
 use std::{
     collections::VecDeque,
@@ -18,7 +19,7 @@ use std::{
 
 use rq_sql::split::{HiddenLineDetector, statements};
 
-use self::annotation::{Annotation, is_down_marker};
+use self::{annotation::Annotation, marker::Marker};
 use crate::script::{Lexer, Script};
 
 /// A longer line is read in parts.
@@ -92,6 +93,11 @@ pub struct UpSections<R> {
     has_pending_opt_out: bool,
     /// The line and the text of a comment such as `-- Rollback`, which no statement may follow.
     down_marker: Option<(usize, String)>,
+    /// The line of such a comment before the first statement. It is the title of the file, unless an Up comment follows.
+    title_line: Option<usize>,
+    /// The first comment such as `-- Up`.
+    up_marker: Option<Marker>,
+    has_statement: bool,
     lexer: Lexer,
     hidden_lines: HiddenLineDetector,
     /// The number of the line that is being read.
@@ -120,6 +126,9 @@ impl<R: Read> UpSections<R> {
             up_sections: Vec::new(),
             has_pending_opt_out: false,
             down_marker: None,
+            title_line: None,
+            up_marker: None,
+            has_statement: false,
             lexer: Lexer::default(),
             hidden_lines: HiddenLineDetector::default(),
             line: 1,
@@ -152,11 +161,6 @@ impl<R: Read> UpSections<R> {
                 self.name
             )
         })
-    }
-
-    /// The text that was read ahead, and whether that is the whole script.
-    pub fn text_ahead(&mut self) -> (&[u8], bool) {
-        (self.output.make_contiguous(), self.has_ended)
     }
 
     /// The Up sections of a script that has been read to its end.
@@ -258,9 +262,8 @@ impl<R: Read> UpSections<R> {
 
     /// Takes note of a line between two statements that is a marker, and refuses a statement after one.
     fn check_down_marker(&mut self, line: &[u8]) -> Result<(), String> {
-        if self.down_marker.is_none() && is_down_marker(line) {
-            let marker = String::from_utf8_lossy(line.trim_ascii_end());
-            self.down_marker = Some((self.line, marker.chars().take(80).collect()));
+        if let Some(marker) = Marker::of(line).filter(|_| self.down_marker.is_none()) {
+            self.follow_marker(marker, line)?;
         }
         let Some((marker_line, marker)) = &self.down_marker else { return Ok(()) };
         let has_statement = if self.is_dot_command {
@@ -277,6 +280,34 @@ impl<R: Read> UpSections<R> {
         ))
     }
 
+    /// Decides whether a comment begins the statements that revert a migration.
+    fn follow_marker(&mut self, marker: Marker, line: &[u8]) -> Result<(), String> {
+        if !marker.is_down {
+            if let Some(title_line) = self.title_line.take_if(|_| marker.is_plain())
+                && self.has_statement
+            {
+                return Err(format!(
+                    "this Up comment follows the Down comment in line {title_line}, so the statements between them seem \
+                     to revert the migration; remove those statements, or remove a comment to run them"
+                ));
+            }
+            self.up_marker.get_or_insert(marker);
+            return Ok(());
+        }
+
+        let is_marker =
+            marker.is_plain() || self.up_marker.as_ref().is_some_and(|up| marker.answers(up));
+        let has_first_half =
+            self.has_statement || self.up_marker.is_some() || self.section == Section::Up;
+        if is_marker && has_first_half {
+            let text = String::from_utf8_lossy(line.trim_ascii_end());
+            self.down_marker = Some((self.line, text.chars().take(80).collect()));
+        } else if is_marker {
+            self.title_line = Some(self.line);
+        }
+        Ok(())
+    }
+
     /// Advances the lexer over a part of a line, and returns the offset of its `--` comment.
     fn find_comment(&mut self, text: &[u8]) -> Option<usize> {
         let is_dot_command = self.is_at_line_start
@@ -286,6 +317,7 @@ impl<R: Read> UpSections<R> {
         if is_dot_command {
             self.is_dot_command = true;
             self.ignores_rest_of_line = true;
+            self.has_statement |= text.starts_with(b".read");
             self.end_header();
         }
         if self.ignores_rest_of_line {
@@ -307,6 +339,7 @@ impl<R: Read> UpSections<R> {
             }
             let is_code = self.lexer == Lexer::Code && !was_comment && !byte.is_ascii_whitespace();
             if is_quoted || is_code {
+                self.has_statement = true;
                 self.end_header();
             }
             offset += 1;

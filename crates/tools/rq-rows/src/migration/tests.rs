@@ -46,6 +46,11 @@ fn other_scripts_are_unchanged() {
         "-- migrate:upgrade\nA;\n-- +goose StatementEnd\n-- down the hall\nB; -- down",
         "A;\n-- Down\n-- DROP TABLE t;\n/* B;\nC; */\n;\n",
         "BEGIN; A;\n-- ROLLBACK;\nCOMMIT;\n--rollback DROP TABLE t\nB; -- undo\nC;",
+        "-- Down migration\nDROP TABLE t;",
+        ".bail on\n-- Adds t.\n-- Rollback:\n--   DROP TABLE t;\nCREATE TABLE t (a);",
+        "-- Rollback:\n-- DROP TABLE t;\n-- Up\nA;\n-- up to five rows\nB;",
+        "A;\n-- Down: the hall\nB;",
+        "-- Up\nA;\n-- Undo the discount\nB;\n-- Rollback: see the runbook\nC;",
         "CREATE TABLE votes (\n-- down\nagainst);\nB;",
         "CREATE TRIGGER t INSERT ON a BEGIN SELECT 1;\n-- undo\nDELETE FROM b; END;\nB;",
     ] {
@@ -66,6 +71,8 @@ fn statements_below_a_marker_of_the_reversal_are_refused() {
         "-- !Downs",
         "---- create above / drop below ----",
         "/* Revert */",
+        "-- DOWN (rollback)",
+        "-- Rollback / down migration",
     ] {
         for below in ["B;", "/* a\n*/ B", "\n-- why\nB;"] {
             let script = format!("A;\n{marker}\n{below}");
@@ -79,6 +86,20 @@ fn statements_below_a_marker_of_the_reversal_are_refused() {
         read("-- +goose Up\nA;\n-- Down\n-- +goose Down\n-- Undo\nB;").0.trim(),
         ";\nA;\n-- Down\n;"
     );
+}
+
+#[test]
+fn an_up_comment_makes_more_comments_markers() {
+    for script in [
+        "-- Up: add t\nA;\n-- Rollback: drop t\nB;",
+        "-- Up add t\nA;\n-- Down drop t\nB;",
+        "-- UP\nA;\n-- DOWN (drops t)\nB;",
+        "-- Up\n-- Down\nB;",
+        "-- Down\nB;\n-- Up\nA;",
+    ] {
+        let refusal = open(script.as_bytes(), ReadAhead::Full).err().expect(script).to_string();
+        assert!(refusal.contains("revert the migration"), "{refusal}");
+    }
 }
 
 #[test]
