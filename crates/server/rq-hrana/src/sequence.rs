@@ -8,8 +8,9 @@ use std::ops::Range;
 use rq_node::{Begin, EffectKnown, Error, Intent, SessionError, SessionStatement};
 use rq_sql::{
     ErrorKind,
-    classify::begins_with,
+    classify::{begins_with, mentions},
     inserts::InsertRun,
+    script::Carryover,
     split::{Statements, statements},
     token::{Token, tokens},
 };
@@ -24,7 +25,10 @@ use crate::{
 impl Runner<'_> {
     /// Runs a script up to its first error.
     pub(crate) async fn sequence(&mut self, sql: &Sql) -> Result<(), HranaError> {
-        let script = self.text(sql)?.text().to_owned();
+        let mut script = self.text(sql)?.text().to_owned();
+        if mentions(&script, "temp") {
+            script = without_ended_objects(&script, self.is_autocommit()).await?;
+        }
         let mut rest = statements(&script);
         while let Some(segment) = rest.next() {
             if segment.is_empty {
@@ -144,6 +148,39 @@ impl Runner<'_> {
         let bytes = body.iter().map(SessionStatement::memory_bytes).sum();
         (is_atomic && self.stream.memory.grow(bytes, caller.may_write())).then_some(body)
     }
+}
+
+/// Blanks each statement that drops a temporary object after its transaction, when the object is gone already.
+///
+/// # Errors
+/// Another statement needs such an object. It would use a permanent one of the same name instead.
+async fn without_ended_objects(script: &str, is_autocommit: bool) -> Result<String, HranaError> {
+    let mut carryover = Carryover::default();
+    if !is_autocommit {
+        carryover.add("BEGIN");
+    }
+    let mut kept = String::with_capacity(script.len());
+    for segment in statements(script) {
+        consume_budget().await;
+        let transaction = carryover.transaction();
+        if let Some((origin, need)) = carryover.temporary_need_of(segment.text)
+            && origin < transaction
+        {
+            let (line, _) = lines(script, segment.start, 0..1);
+            let message = format!(
+                "not authorized: line {line} needs {need}, which lasts only until the end of its transaction, so \
+                 nothing was run; put BEGIN before its definition, and COMMIT after its last use"
+            );
+            return Err(HranaError::new("SQLITE_AUTH", message));
+        }
+        if carryover.drops_temporary_before(segment.text, transaction) {
+            kept.extend(segment.text.matches('\n'));
+        } else {
+            kept.push_str(segment.text);
+        }
+        carryover.add(segment.text);
+    }
+    Ok(kept)
 }
 
 /// The first and the last line of some statements, whose indexes count from the offset `start`.

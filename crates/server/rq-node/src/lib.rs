@@ -115,8 +115,8 @@ pub use rq_mount_protocol::{ApplicationState, ApplicationStatus, MissingWrites};
 pub use rq_sqlite::{
     AdoptError, Budget, ChangedPage, Counters, ExtensionError, ExtensionFunctions, LONGEST_TEXT,
     LonePragma, PageReaderHandle, PageSet, ReleasingAllocator, ScriptError, SessionState,
-    TimedOutcome, Zone, check_file, extensions, missing_in_schema, run_script, sqlite_version,
-    use_extensions,
+    TimedOutcome, Zone, check_file, ends_with_request, extensions, missing_in_schema, run_script,
+    sqlite_version, use_extensions,
 };
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;

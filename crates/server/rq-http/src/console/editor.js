@@ -4,7 +4,7 @@ import { call, Failure } from "./api.js";
 import { danger } from "./danger.js";
 import { ask } from "./dialogs.js";
 import { button, byId, hint, make, problem } from "./dom.js";
-import { review, sendAfter, withAtomicDrops } from "./foreign-keys.js";
+import { review, sendAfter } from "./foreign-keys.js";
 import { beginning, characterStart } from "./format.js";
 import { recall, remember, rememberChoice } from "./memory.js";
 import * as names from "./names.js";
@@ -177,14 +177,12 @@ async function showResults(statements, options) {
   const isEnd = isOpen && statements.length === 1 && /^(commit|end|rollback)\b/.test(keywords(statements[0]));
   const earlier = isOpen ? ["BEGIN", ...session.transaction.definitions] : [];
   const keys = isEnd ? {} : await review([...earlier, ...statements], options.signal);
-  const checksDrops = keys.drops && keys.pragma?.endsWith("DROP") && !isOpen && !transaction.checked;
   const sendBatch = (/** @type {string[]} */ batch, /** @type {boolean} */ isTransaction) =>
     sendAfter(keys.pragma, withValues(batch, options), (all) => send(all, isTransaction, options));
 
   // A cluster that does not know the PRAGMA for drops must say so before the first statement runs.
   if (keys.pragma?.endsWith("DROP") && !isOpen) await sendBatch(["SAVEPOINT rq_console"], true);
-  const script = checksDrops ? withAtomicDrops(statements) : statements;
-  const report = await runScript(script, transaction.checked, sendBatch, { ...options, pragma: keys.session });
+  const report = await runScript(statements, keys, transaction.checked, sendBatch, options);
   results.replaceChildren(...report.results.map(({ statement, result }) => outcome(statement, result)));
   if (report.note !== undefined) results.prepend(hint(report.note));
   if (report.failure !== undefined) results.prepend(problem(report.failure));

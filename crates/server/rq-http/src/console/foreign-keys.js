@@ -8,17 +8,29 @@ import { keywords } from "./statements.js";
 /** @import { Result } from "./values.js" */
 
 /**
+ * The statements of one request.
+ * @typedef {object} Batch
+ * @property {number} first the index in the script of its first statement
+ * @property {number} end the index after its last statement
+ * @property {number} limit the index after the last statement that could share a transaction with it
+ * @property {string | null} [reason] why the statements form one transaction, if the script has not begun that
+ */
+
+/**
  * How a script must be sent.
  * @typedef {object} Review
  * @property {string | null} [pragma] precedes each request
  * @property {string | null} [session] begins a session
- * @property {boolean} [drops] whether the script drops a table to which others refer
+ * @property {Batch[]} [batches] without them, each statement is a request
+ * @property {Record<number, string>} [replacements] the statements that have another text within a transactional request
+ * @property {number[]} [settings] the indexes of the PRAGMAs that last for their request
+ * @property {boolean} [isClosed] whether the script ends all its transactions
+ * @property {string | null} [obstacle] why some statements form one transaction, which a session would not give them
  */
 
 const choice = byId("foreign-keys", HTMLSelectElement);
 rememberChoice(choice);
 
-const ADDED = "/* added by the console */";
 const SWITCH = 'set "Foreign keys" below the SQL editor to';
 
 /**
@@ -73,33 +85,12 @@ export function withAdvice(pragma, result) {
 }
 
 /**
- * Whether the console has added a statement to the user's script.
- * @param {string} statement
+ * Whether a statement has failed on a foreign key that the console enforces, so that a later one could supply its parent.
+ * @param {string | null | undefined} pragma
+ * @param {Result} result
  */
-export function isAdded(statement) {
-  return statement.endsWith(ADDED);
-}
-
-/**
- * Encloses each `DROP TABLE` outside a transaction, and the statements after it, in a transaction. The node can then
- * roll the drop back if it leaves an orphan.
- * @param {string[]} statements
- */
-export function withAtomicDrops(statements) {
-  const enclosed = [];
-  let state = "none";
-  for (const statement of statements) {
-    const words = keywords(statement);
-    if (state === "added" && /^(begin|vacuum|pragma foreign_keys)\b/.test(words)) {
-      enclosed.push(`COMMIT ${ADDED}`);
-      state = "none";
-    } else if (state === "none" && words.startsWith("drop table ")) {
-      enclosed.push(`BEGIN ${ADDED}`);
-      state = "added";
-    }
-    enclosed.push(statement);
-    if (state === "none" && /^(begin|savepoint)\b/.test(words)) state = "own";
-    if (state === "own" && /^(commit|end|rollback(?!.* to ))\b/.test(words)) state = "none";
-  }
-  return state === "added" ? [...enclosed, `COMMIT ${ADDED}`] : enclosed;
+export function lacksParent(pragma, { error = "" }) {
+  return (
+    Boolean(pragma?.includes("= ON")) && /FOREIGN KEY constraint|foreign key mismatch|no such table: main\./.test(error)
+  );
 }

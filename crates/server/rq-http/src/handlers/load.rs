@@ -71,10 +71,9 @@ pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
             return *refusal;
         }
         match one_transaction(call, &body) {
-            // A failed write would invalidate the mark, so the script could not be repeated on a copy.
-            Ok(Some(script)) if mark.is_some() && script.creates_child_tables() => {}
-            Ok(Some(script)) => return run(call, body, script, mark).await,
-            Ok(None) => {}
+            // Only a restore has a mark. Its script runs on a copy, with the code that has run it in a drill.
+            Ok(Some(script)) if mark.is_none() => return run(call, body, script).await,
+            Ok(_) => {}
             Err(refusal) => return *refusal,
         }
     }
@@ -156,12 +155,6 @@ struct Script {
     vacuums: bool,
 }
 
-impl Script {
-    fn creates_child_tables(&self) -> bool {
-        self.statements.iter().any(|statement| text::creates_child_tables(&statement.sql))
-    }
-}
-
 /// Reads a script and turns it into one transaction. Returns `None` if that is impossible: it must then run on a copy,
 /// or an error would leave it half applied.
 fn one_transaction(call: &HttpCall<'_>, body: &SpooledBody) -> Result<Option<Script>, Box<Reply>> {
@@ -190,12 +183,7 @@ fn one_transaction(call: &HttpCall<'_>, body: &SpooledBody) -> Result<Option<Scr
 }
 
 /// Runs a script as one write.
-async fn run(
-    call: &mut HttpCall<'_>,
-    body: SpooledBody,
-    script: Script,
-    unless_changed: Option<u64>,
-) -> Reply {
+async fn run(call: &mut HttpCall<'_>, body: SpooledBody, script: Script) -> Reply {
     let Script { statements, vacuums } = script;
     let node = match call.service.node() {
         Ok(node) => node,
@@ -209,13 +197,26 @@ async fn run(
     let unit = Unit::of(true, &statements);
     let route = call.route();
     let execute = async |write| node.run(write, &route).await?.collect().await;
-    match execute(Request {
+    let transaction = |statements| Request {
         transaction: true,
-        unless_changed,
         ..Request::execute(statements, Rights::Unrestricted)
-    })
-    .await
+    };
+    let mut executed = execute(transaction(statements)).await;
+
+    // A tool's script may supply a parent after its child, so only its end shows whether it leaves an orphan.
+    if let Ok((written, _)) = &executed
+        && let Some(failed_at) = written.last().and_then(text::offset_of_missing_parent)
+        && let Ok(Some(sent)) = one_transaction(call, &body)
+        && let Some(statements) =
+            sent.statements.first().and_then(|it| text::with_deferred_check(&it.sql))
     {
+        executed = execute(transaction(statements)).await;
+        if let Ok((written, _)) = &mut executed {
+            text::keep_result_of_script(written, failed_at);
+        }
+    }
+
+    match executed {
         Ok((mut written, served)) => {
             let signature = rq_node::ClientScope::current().signature();
             tracing::info!(component = "http", "a load has run its script{signature}");
@@ -228,8 +229,7 @@ async fn run(
                 let may_be_unordered = text::may_be_unordered(result, &sent.sql);
                 text::add_error_position(result, &sent.sql);
                 if may_be_unordered
-                    && let Some(reply) =
-                        repeat_on_copy(call, body, unless_changed, &mut result.outcome).await
+                    && let Some(reply) = repeat_on_copy(call, body, &mut result.outcome).await
                 {
                     return reply;
                 }
@@ -268,11 +268,10 @@ async fn run(
 async fn repeat_on_copy(
     call: &HttpCall<'_>,
     body: SpooledBody,
-    mark: Option<u64>,
     outcome: &mut Outcome,
 ) -> Option<Reply> {
     let replacement = Replacement::Script(body.file, call.params.db_timeout.positive(), None);
-    match (replace(call, replacement, mark).await, outcome) {
+    match (replace(call, replacement, None).await, outcome) {
         (
             Err(ReplacementError::Script(cause @ ScriptError::Statement { .. })),
             Outcome::Error(error),

@@ -66,7 +66,11 @@ pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
             Unit::of(call.params.transaction, &statements)
         }
     };
-    let has_offsets = unit == Unit::Statements && statements.last().is_some_and(has_offsets);
+    let has_offsets = match unit {
+        Unit::Whole => statements.iter().any(|string| split::has_several(&string.sql)),
+        Unit::Statements => statements.last().is_some_and(has_offsets),
+        Unit::Reads | Unit::Strings => false,
+    };
     let accepted = match node.run(request(call, kind, statements), &call.route()).await {
         Ok(accepted) => accepted,
         Err(error) => return error::json_reply(call, &error),

@@ -3,16 +3,16 @@
 use std::collections::HashSet;
 
 use rq_node::{ScriptError, TimedOutcome};
-use rq_sql::sqlite_messages::is_missing_parent;
 use rq_sql::{
-    Outcome,
+    Outcome, Statement,
     classify::{Kind, kind},
     export::{
         RECOVER_PREAMBLE, created_table, creates_internal_table, deletes_counters, has_keyword,
-        inserts_unused_statistics, name_after, storage_setting,
+        inserted_table, inserts_unused_statistics, name_after, storage_setting,
     },
-    foreign_keys::without_enforcement,
-    split::statements,
+    foreign_keys::{DEFER_ORPHAN_CHECK, without_enforcement},
+    split::{has_several, statements},
+    sqlite_messages::{is_missing_parent, is_orphan_report},
     token::tokens,
 };
 
@@ -76,8 +76,18 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         let sets = |pragma: &str| matches!(&kind, Kind::Pragma { name, has_argument: true, .. } if name.eq_ignore_ascii_case(pragma));
         let is_in_transaction = is_open || !savepoints.is_empty();
         has_unchecked_keys |= defers && !is_in_transaction;
-        // `.schema` of sqlite3 lists the shadow tables after their virtual table. A write may not name them.
-        let table = name_after(span.text, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]);
+        // `.schema` of sqlite3 lists the shadow tables after their virtual table, and rqlite's dump empties and fills
+        // them. A write may not name them.
+        let table =
+            name_after(span.text, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]).or_else(|| {
+                let written = || {
+                    name_after(span.text, &["DELETE", "FROM"]).or_else(|| inserted_table(span.text))
+                };
+                (!virtual_tables.is_empty())
+                    .then(written)
+                    .flatten()
+                    .filter(|name| has_shadow_suffix(name))
+            });
         let owner = table.as_deref().and_then(|name| name.rsplit_once('_'));
         needs_copy |= owner.is_some_and(|(owner, _)| virtual_tables.contains(owner));
         virtual_tables.extend(
@@ -127,6 +137,15 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
     }
 }
 
+/// Whether a name ends like that of a table in which a full-text index or an R*Tree stores its rows.
+fn has_shadow_suffix(name: &str) -> bool {
+    let suffixes = [
+        "config", "content", "data", "docsize", "idx", "node", "parent", "rowid", "segdir",
+        "segments", "stat",
+    ];
+    name.rsplit_once('_').is_some_and(|(_, suffix)| suffixes.contains(&suffix))
+}
+
 /// Updates the lowercase names of the open savepoints.
 fn track_savepoints(open: &mut Vec<String>, statement: &Kind<'_>) {
     match statement {
@@ -150,15 +169,44 @@ fn is_off(pragma: &str) -> bool {
 }
 
 /// Whether a script creates tables with foreign keys, and leaves their enforcement to the node or to a tool.
-pub(super) fn creates_child_tables(text: &str) -> bool {
+fn creates_child_tables(text: &str) -> bool {
     let text = without_enforcement(text);
     has_keyword(text, "REFERENCES") && !has_keyword(text, "foreign_keys")
 }
 
+/// The offset of the statement at which a script has failed, if a later statement could have supplied the missing parent.
+pub(super) fn offset_of_missing_parent(result: &TimedOutcome) -> Option<usize> {
+    let Outcome::Error(error) = &result.outcome else { return None };
+    (is_missing_parent(&error.message) && !is_orphan_report(&error.message))
+        .then_some(result.failed_at)
+}
+
 /// Whether a script may have failed only because it fills its own tables in the wrong order.
 pub(super) fn may_be_unordered(result: &TimedOutcome, text: &str) -> bool {
-    matches!(&result.outcome, Outcome::Error(error) if is_missing_parent(&error.message))
-        && text.get(..result.failed_at).is_some_and(creates_child_tables)
+    offset_of_missing_parent(result)
+        .and_then(|offset| text.get(..offset))
+        .is_some_and(creates_child_tables)
+}
+
+/// The strings that run a script with one check for orphans at its end. The last is the script, at its original offsets.
+/// Returns `None` unless a tool enforces its foreign keys, and it has several statements.
+pub(super) fn with_deferred_check(text: &str) -> Option<Vec<Statement>> {
+    let script = without_enforcement(text);
+    let pragma = &text[..text.len() - script.len()];
+    (!pragma.is_empty() && has_several(script)).then(|| {
+        let script = " ".repeat(pragma.len()) + script;
+        vec![Statement::new(pragma), Statement::new(DEFER_ORPHAN_CHECK), Statement::new(script)]
+    })
+}
+
+/// Removes the results of the PRAGMAs of [`with_deferred_check`]. An orphan is reported at the offset `first_failure`.
+pub(super) fn keep_result_of_script(results: &mut Vec<TimedOutcome>, first_failure: usize) {
+    results.drain(..results.len().saturating_sub(1));
+    for result in results {
+        if matches!(&result.outcome, Outcome::Error(error) if is_orphan_report(&error.message)) {
+            result.failed_at = first_failure;
+        }
+    }
 }
 
 /// Adds the position in the text to an error.

@@ -244,7 +244,8 @@ async fn prepare(
 ) -> Result<BackupInput, Failure> {
     match input.kind {
         Kind::Sqlite => warn_about_schema(client, input).await,
-        // The cluster runs the script itself, because it may have extensions that the script needs.
+        // The cluster runs the script itself, because it may have extensions that the script needs. It does so on a
+        // copy, with the same code as a drill.
         Kind::Sql if is_target_empty => {
             if let Coverage::Tables(tables) = &input.coverage {
                 warn(&format!("{} has only these tables: {}", input.name, tables.join(", ")));
