@@ -11,11 +11,18 @@ use rq_api::{
     results::{StatementResult, stream::ResultEnd},
 };
 use rq_client::{Effect, Statement};
-use rq_sql::sqlite_messages::is_constraint_violation;
+use rq_command::foreign_keys::is_true;
+use rq_sql::{
+    access::{Access, access},
+    classify::pragma_assignment,
+    foreign_keys::TableRemoval,
+    sqlite_messages::{is_constraint_violation, is_orphan_report},
+};
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
     connection::Call,
+    inserts::JoinedStatements,
     output::present::StatementOutcome,
     server::Server,
     shell::Shell,
@@ -25,6 +32,16 @@ use crate::{
 
 /// A statement that compiles and then fails on every server, which rolls its transaction back.
 const FAILING: &str = "SELECT abs(-9223372036854775807 - 1)";
+
+/// In a transaction of more statements, consecutive inserts share a string. A node limits the strings of a request.
+const SEPARATE_STRINGS_MAX: usize = 1000;
+
+/// The error of a statement in a transaction.
+struct StatementError {
+    index: usize,
+    message: String,
+    code: Option<String>,
+}
 
 /// What became of a transaction in which a statement failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,24 +62,75 @@ impl Shell {
         &mut self,
         statements: &[Statement],
     ) -> Result<Execution, Failure> {
-        self.expect_writable()?;
+        if !self.only_reads(statements) {
+            self.expect_writable()?;
+        }
         let has = |effect| statements.iter().any(|statement| sql::effect(&statement.sql) == effect);
         let may_skip_errors = (has(StatementEffect::MayWrite)
             || has(StatementEffect::Reads) && has(StatementEffect::Writes))
+            && !self.only_reads(statements)
             && self.connection.identify_server() != Some(Server::Rq);
         if may_skip_errors {
             self.validate(statements)?;
         }
-        let done = self.send_atomic(statements)?;
-        let Some((index, message, code)) = first_error(&done.ended) else { return Ok(done) };
-        let is_unknown =
-            code.and_then(Code::from_name).is_some_and(|code| code.outcome() == Outcome::Unknown);
-        let fate = match (is_unknown, may_skip_errors) {
-            (true, _) => TransactionFate::Unknown,
-            (false, true) => fate_on_rqlite(&done.ended, statements.len()),
-            (false, false) => TransactionFate::RolledBack,
-        };
-        Err(self.statement_failure(statements, index, (message, code), fate))
+
+        let (done, error) = self.send_in_any_order(statements)?;
+        let Some(error) = error else { return Ok(done) };
+        let code = error.code.as_deref().and_then(Code::from_name);
+        let fate =
+            match (code.is_some_and(|code| code.outcome() == Outcome::Unknown), may_skip_errors) {
+                (true, _) => TransactionFate::Unknown,
+                (false, true) => fate_on_rqlite(&done.ended, statements.len()),
+                (false, false) => TransactionFate::RolledBack,
+            };
+        Err(self.statement_failure(statements, &error, fate))
+    }
+
+    /// Sends a transaction. If it is part of a script, and fails on a foreign key that the shell enforces, it is sent
+    /// again with one check at its end. That check scans tables, so it is not the first choice.
+    fn send_in_any_order(
+        &mut self,
+        statements: &[Statement],
+    ) -> Result<(Execution, Option<StatementError>), Failure> {
+        let is_known_to_fail =
+            self.session.enclosure.as_ref().is_some_and(|open| open.postponement.is_some());
+        // SQLite forgets the violations so far when their deferral ends.
+        let ends_deferral =
+            statements.iter().filter_map(|statement| pragma_assignment(&statement.sql)).any(
+                |(name, value)| name.eq_ignore_ascii_case("defer_foreign_keys") && !is_true(&value),
+            );
+        let defers_check = is_known_to_fail || ends_deferral;
+        let (done, first_error) = self.send_atomic(statements, defers_check)?;
+        let Some(mut first_error) = first_error else { return Ok((done, None)) };
+
+        // The node reports the orphans of a whole transaction with its last statement.
+        if is_orphan_report(&first_error.message) {
+            let first_drop =
+                statements.iter().position(|it| TableRemoval::parse(&it.sql).is_some());
+            first_error.index = first_drop.unwrap_or(first_error.index);
+            return Ok((done, Some(first_error)));
+        }
+        let writes = statements.iter().filter(|it| access(&it.sql) == Access::Write).count();
+        if defers_check
+            || writes < 2
+            || self.is_typed()
+            || !self.lacks_enforced_parent(&first_error.message)
+        {
+            return Ok((done, Some(first_error)));
+        }
+
+        let (done, mut error) = self.send_atomic(statements, true)?;
+        if let Some(error) = error.as_mut().filter(|error| is_orphan_report(&error.message)) {
+            error.index = first_error.index;
+        }
+        Ok((done, error))
+    }
+
+    /// Whether a transaction can run on a snapshot, which needs no permission to write.
+    fn only_reads(&self, statements: &[Statement]) -> bool {
+        let reads =
+            |sql: &str| sql::effect(sql) == StatementEffect::Reads || sql::setting(sql).is_some();
+        !self.options.forces_writes && statements.iter().all(|statement| reads(&statement.sql))
     }
 
     /// Runs statements in a transaction that then fails on purpose. Returns `None` if the server did not report that failure.
@@ -74,17 +142,11 @@ impl Shell {
         statements: &[Statement],
     ) -> Result<Option<Execution>, Failure> {
         self.expect_writable()?;
-        let done = self.send_atomic(&[statements, &[Statement::new(FAILING)]].concat())?;
-        match first_error(&done.ended) {
-            Some((index, message, code)) if index < statements.len() => Err(self
-                .statement_failure(
-                    statements,
-                    index,
-                    (message, code),
-                    TransactionFate::RolledBack,
-                )),
-            Some(_) => Ok(Some(done)),
-            None => Ok(None),
+        match self.send_atomic(&[statements, &[Statement::new(FAILING)]].concat(), false)? {
+            (_, Some(error)) if error.index < statements.len() => {
+                Err(self.statement_failure(statements, &error, TransactionFate::RolledBack))
+            }
+            (done, error) => Ok(error.map(|_| done)),
         }
     }
 
@@ -100,18 +162,42 @@ impl Shell {
         Params { transaction: true, ..self.params(self.options.level) }
     }
 
-    fn send_atomic(&mut self, statements: &[Statement]) -> Result<Execution, Failure> {
-        // Use the write endpoint if possible: it needs no permission to read.
-        let only_writes =
-            statements.iter().all(|one| sql::effect(&one.sql) == StatementEffect::Writes);
-        let path = if only_writes { paths::EXECUTE } else { paths::REQUEST };
-        self.call(&Call {
+    /// Sends a transaction once, and returns its first error too.
+    fn send_atomic(
+        &mut self,
+        statements: &[Statement],
+        defers_check: bool,
+    ) -> Result<(Execution, Option<StatementError>), Failure> {
+        // Each of the first two endpoints needs only one permission.
+        let (path, effect) = if self.only_reads(statements) {
+            (paths::QUERY, Effect::Read)
+        } else if statements.iter().all(|one| sql::effect(&one.sql) == StatementEffect::Writes) {
+            (paths::EXECUTE, Effect::Write)
+        } else {
+            (paths::REQUEST, Effect::Write)
+        };
+        let joins = statements.len() > SEPARATE_STRINGS_MAX
+            && !self.reports_each_statement()
+            && self.server_reports_offsets();
+        let joined = joins.then(|| JoinedStatements::new(statements));
+        let statements = joined.as_ref().map_or(statements, |joined| &joined.strings);
+
+        self.session.foreign_keys.defers_check = defers_check;
+        let done = self.call(&Call {
             is_export: false,
             path,
-            effect: Effect::Write,
+            effect,
             statements,
             params: self.transaction_params(),
-        })
+        });
+        self.session.foreign_keys.defers_check = false;
+        let done = done?;
+
+        let mut error = first_error(&done.ended);
+        if let Some((error, joined)) = error.as_mut().zip(joined) {
+            error.index = joined.index_at(error.index, done.response.failed_at.unwrap_or_default());
+        }
+        Ok((done, error))
     }
 
     /// Runs the statements on `/db/execute` and rolls them back, to find one that does not compile.
@@ -133,32 +219,30 @@ impl Shell {
         })?;
         let mut results = received.results.iter().enumerate();
         let failed = results.find_map(|(index, result)| match result {
-            StatementResult::Error { message, code } => Some((index, message, code.as_deref())),
+            StatementResult::Error { message, code } => Some((index, message, code)),
             StatementResult::Rows(_) | StatementResult::Done { .. } => None,
         });
         let (index, message, code) = failed.ok_or_else(rollback_unconfirmed)?;
         match index.checked_sub(pragmas.len()) {
             Some(index) if index == statements.len() => Ok(()),
-            Some(index) => Err(self.statement_failure(
-                statements,
-                index,
-                (message, code),
-                TransactionFate::RolledBack,
-            )),
+            Some(index) => {
+                let error = StatementError { index, message: message.clone(), code: code.clone() };
+                Err(self.statement_failure(statements, &error, TransactionFate::RolledBack))
+            }
             None => Err(Failure::new(Exit::Sql, format!("{}: {message}", pragmas[index].sql))),
         }
     }
 
-    /// Explains the error of the statement at `index`, and what became of its transaction.
+    /// Explains the error of a statement, and what became of its transaction.
     fn statement_failure(
         &mut self,
         statements: &[Statement],
-        index: usize,
-        (message, code): (&str, Option<&str>),
+        StatementError { index, message, code }: &StatementError,
         fate: TransactionFate,
     ) -> Failure {
-        let text = statements.get(index).map_or("", |statement| statement.sql.as_str());
-        let Failure { exit, message } = self.statement_error(text, message, code);
+        let text = statements.get(*index).map_or("", |statement| statement.sql.as_str());
+        self.scripts.blame(*index);
+        let Failure { exit, message } = self.statement_error(text, message, code.as_deref());
         let (exit, outcome) = match fate {
             TransactionFate::RolledBack if exit == Exit::OutcomeUnknown => {
                 (Exit::Sql, "The transaction was rolled back")
@@ -173,10 +257,22 @@ impl Shell {
                 "The transaction may have been committed; check the data before you retry, at level strong",
             ),
         };
-        Failure::new(
-            exit,
-            format!("statement {} of the transaction: {message}\n{outcome}", index + 1),
-        )
+        let message = self.within_transaction(*index, text, &message);
+        // An enclosure has its own explanation.
+        let is_explained = self.session.enclosure.is_some() && fate == TransactionFate::RolledBack;
+        Failure::new(exit, if is_explained { message } else { format!("{message}\n{outcome}") })
+    }
+
+    /// Says which statement of the open transaction has an error, as far as its place does not.
+    pub(crate) fn within_transaction(&self, index: usize, text: &str, message: &str) -> String {
+        if self.session.enclosure.is_none() {
+            format!("statement {} of the transaction: {message}", index + 1)
+        } else if self.scripts.failed_at.as_ref().is_none_or(|place| place.script.is_empty()) {
+            let start = text.lines().next().unwrap_or_default();
+            format!("{message}\nIn: {}", rq_text::shortened(start))
+        } else {
+            message.to_owned()
+        }
     }
 }
 
@@ -185,10 +281,11 @@ pub(crate) fn rollback_unconfirmed() -> Failure {
     Failure::new(Exit::OutcomeUnknown, "the server did not confirm the rollback; check the data")
 }
 
-/// Returns the index, message and code of the first failed statement.
-fn first_error(results: &[StatementOutcome]) -> Option<(usize, &str, Option<&str>)> {
+fn first_error(results: &[StatementOutcome]) -> Option<StatementError> {
     results.iter().enumerate().find_map(|(index, result)| match &result.end {
-        ResultEnd::Error { message, code } => Some((index, message.as_str(), code.as_deref())),
+        ResultEnd::Error { message, code } => {
+            Some(StatementError { index, message: message.clone(), code: code.clone() })
+        }
         ResultEnd::Rows | ResultEnd::Done { .. } => None,
     })
 }

@@ -2,29 +2,28 @@
 
 use std::time::{Duration, Instant};
 
+use rq_api::{params::Level, results::Cell};
 use rq_client::Statement;
-use rq_command::foreign_keys::{begin_review, refusal, schema_version};
+use rq_command::foreign_keys::{advice, begin_review, refusal, schema_version};
 use rq_sql::{
     classify::{Kind, begins_with, kind, pragma_assignment},
-    foreign_keys::{ENFORCE_EXCEPT_DROP, Review},
+    foreign_keys::{
+        DEFER_ORPHAN_CHECK, DISABLE, ENFORCE_EXCEPT_DROP, OrphanCheck, Review, TableRemoval,
+    },
     literal::quote_text,
+    sqlite_messages::is_missing_parent,
 };
-use rq_terminal::failure::Failure;
+use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
-    catalog,
-    script::{Item, ItemKind, ScriptParser},
-    session::ScriptKnowledge,
+    output::present::cells,
+    session::{FailureCause, ScriptKnowledge},
     shell::Shell,
     sql::{self, StatementEffect},
 };
 
 /// For how long inserts, and the statements of a file, rely on the schema without checking its version.
 const AGE_MAX: Duration = Duration::from_secs(1);
-
-/// The commands after which the rest of a script cannot be predicted.
-const UNPREDICTABLE: [&str; 8] =
-    ["boot", "connect", "exit", "load", "read", "restore", "shell", "undo"];
 
 impl Shell {
     /// Whether to enforce foreign keys, if the user's PRAGMA, the flag or the profile says so.
@@ -75,7 +74,7 @@ impl Shell {
         review.begin_request();
         self.session.pragmas.values().for_each(|pragma| review.add(&pragma.sql));
         if is_typed {
-            review.allow_dump(false);
+            review.rule_out_dump();
         }
         Ok(Some(review))
     }
@@ -107,11 +106,15 @@ impl Shell {
         let mut pragma = pragma.map_err(|undecided| refusal(&undecided))?;
         pragma.take_if(|pragma| *pragma == ENFORCE_EXCEPT_DROP && !is_transaction);
         self.session.foreign_keys.pragma = pragma;
-        Ok(pragma
-            .map(Statement::new)
-            .into_iter()
-            .chain(self.session.pragmas.values().cloned())
-            .collect())
+        let defers_check =
+            self.session.foreign_keys.defers_check && pragma.is_some_and(|it| it != DISABLE);
+        let pragmas = pragma.into_iter().chain(defers_check.then_some(DEFER_ORPHAN_CHECK));
+        Ok(pragmas.map(Statement::new).chain(self.session.pragmas.values().cloned()).collect())
+    }
+
+    /// Whether an error says that a parent is missing, and it is the shell that has enforced that.
+    pub(crate) fn lacks_enforced_parent(&self, message: &str) -> bool {
+        is_missing_parent(message) && advice(self.session.foreign_keys.pragma, message).is_some()
     }
 
     /// The PRAGMA with which a transaction on the server must begin.
@@ -143,7 +146,7 @@ impl Shell {
         let texts = texts_of(statements);
         let Some(mut review) = self.review_for(&texts)?.cloned() else { return Ok(()) };
 
-        review.allow_dump(false);
+        review.rule_out_dump();
         review.add("BEGIN");
         let count = self.session.live().map_or(0, |live| live.affected.len());
         let earlier = self.session.transaction.iter().flat_map(|open| &open.statements).take(count);
@@ -175,46 +178,44 @@ impl Shell {
         Ok(())
     }
 
-    /// Begins a script. If its start is known, with whether that is all of it, reviews that before anything runs.
+    /// Checks a script's transaction on the server before its commit. The server checks the drops of a queued one.
     ///
     /// # Errors
-    /// A statement could cascade, and nothing has decided whether it should.
-    pub(crate) fn review_script(&mut self, known: Option<(&[u8], bool)>) -> Result<(), Failure> {
-        let state = &mut self.session.foreign_keys;
-        state.review.iter_mut().for_each(|review| review.allow_dump(true));
-        state.script =
-            if known.is_some() { ScriptKnowledge::Known } else { ScriptKnowledge::Unknown };
-        let Some((text, is_whole)) = known else { return Ok(()) };
-        // The statements of an open transaction may change what this script does.
-        if self.session.transaction.as_ref().is_some_and(|open| !open.statements.is_empty()) {
+    /// Its drops have left a new orphan.
+    pub(crate) fn check_live_drops(&mut self) -> Result<(), Failure> {
+        self.session.foreign_keys.is_stale = true;
+        let pragma = self.session.foreign_keys.session_pragma;
+        let statements = self.session.transaction.iter().flat_map(|open| &open.statements);
+        let removals: Vec<_> = statements.map(|it| TableRemoval::parse(&it.sql)).collect();
+        let first_drop =
+            removals.iter().position(|removal| matches!(removal, Some(TableRemoval::Drop(_))));
+        let Some(first_drop) =
+            first_drop.filter(|_| !self.is_typed() && pragma == Some(ENFORCE_EXCEPT_DROP))
+        else {
             return Ok(());
-        }
+        };
 
-        let mut parser = ScriptParser::new(self.invocation.is_rqlite);
-        let mut items: Vec<_> =
-            String::from_utf8_lossy(text).lines().flat_map(|line| parser.push(line)).collect();
-        items.extend(if is_whole { parser.finish() } else { None });
-        let end = items.iter().position(ends_prediction);
-        let statements = items[..end.unwrap_or(items.len())]
-            .iter()
-            .filter(|item| item.kind == ItemKind::Statement);
-        let texts: Vec<_> = statements.map(|item| item.text.as_str()).collect();
+        let mut check = OrphanCheck::default();
+        for removal in removals.iter().flatten() {
+            check.before(removal, &mut |sql| {
+                self.committed_rows(Statement::new(sql), Level::Weak).map(texts)
+            })?;
+        }
+        let violation = check.find_violation(&mut |sql| {
+            let rows = self.look_up_live(Statement::new(sql))?.rows;
+            Ok::<_, Failure>(texts(rows.into_iter().map(cells).collect()))
+        })?;
+        let Some(mut message) = violation else { return Ok(()) };
 
-        // If the schema cannot be read, the first write reports that.
-        let Ok(Some(review)) = self.review_for(&texts) else { return Ok(()) };
-        let mut whole = review.clone();
-        texts.iter().for_each(|text| whole.add(text));
-        review.allow_dump(whole.is_dump());
-        if whole.is_dump() && is_whole && end.is_none() && !items.iter().any(is_import) {
-            self.session.foreign_keys.script = ScriptKnowledge::Dump;
+        self.scripts.blame(first_drop);
+        self.last.failure_cause = FailureCause::MissingParent;
+        message.extend(advice(pragma, &message).map(|advice| format!("\n{advice}")));
+        // An enclosure may still supply the parents.
+        if self.session.enclosure.is_none() {
+            self.abort_live();
+            message += "\nThe transaction was rolled back";
         }
-        match whole.pragma() {
-            Err(undecided) if self.options.stops_on_error => {
-                let Failure { exit, message } = refusal(&undecided);
-                Err(Failure::new(exit, format!("{message}. Nothing in this script was run")))
-            }
-            _ => Ok(()),
-        }
+        Err(Failure::new(Exit::Sql, message))
     }
 }
 
@@ -228,18 +229,7 @@ fn needs_review(text: &str) -> bool {
         || matches!(kind(text), Kind::Pragma { name, has_argument: false, .. } if name.eq_ignore_ascii_case("foreign_keys"))
 }
 
-fn is_command(item: &Item, name: &str) -> bool {
-    let typed = item.text.split_whitespace().next().unwrap_or_default();
-    item.kind == ItemKind::Command && catalog::means(typed, name)
-}
-
-/// An import may fill a table that the script has not created.
-fn is_import(item: &Item) -> bool {
-    is_command(item, "import")
-}
-
-/// Whether the items after this one cannot be reviewed in advance, or need no review.
-fn ends_prediction(item: &Item) -> bool {
-    UNPREDICTABLE.iter().any(|name| is_command(item, name))
-        || sql::setting(&item.text) == Some("foreign_keys")
+fn texts(rows: Vec<Vec<Cell>>) -> Vec<Vec<String>> {
+    let text = |cell| if let Cell::Text(text) = cell { text } else { String::new() };
+    rows.into_iter().map(|row| row.into_iter().map(text).collect()).collect()
 }

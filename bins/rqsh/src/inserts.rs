@@ -43,22 +43,24 @@ pub(crate) enum InsertStep<'a> {
 }
 
 impl Shell {
-    /// Whether inserts may share a request now. The response has no details of each statement, so
-    /// nothing may be shown or logged for each.
+    /// Whether inserts may share a request now, outside a transaction.
     pub(crate) fn may_combine_inserts(&self) -> bool {
+        !self.reports_each_statement()
+            && !self.options.is_read_only
+            && self.session.transaction.is_none()
+    }
+
+    /// Whether something is shown or logged for each statement. Those that share a string have only one result.
+    pub(crate) fn reports_each_statement(&self) -> bool {
         let options = &self.options;
-        let reports_each = self.invocation.is_interactive
+        self.invocation.is_interactive
             || self.invocation.is_rqlite
             || self.invocation.has_footer
             || self.log.is_some()
             || options.has_echo
             || options.has_changes
             || options.explains
-            || options.timer != Timer::Off;
-        !reports_each
-            && !options.is_read_only
-            && self.session.transaction.is_none()
-            && self.session.foreign_keys.drops.is_none()
+            || options.timer != Timer::Off
     }
 
     /// Sends the next request of the pending inserts. Returns `None` if none is left.
@@ -73,7 +75,7 @@ impl Shell {
             run.advance();
             return Some(InsertStep::RunAlone(first));
         }
-        if !self.server_reports_offsets() {
+        if self.session.transaction.is_some() || !self.server_reports_offsets() {
             run.advance_past_failure(0);
             return Some(InsertStep::RunAlone(first));
         }
@@ -94,7 +96,12 @@ impl Shell {
                 let item = &items[run.advance_past_failure(offset).0];
                 self.scripts.line = item.line;
                 let code = Code::ConstraintViolation.name();
-                (item, Err(self.statement_error(&item.text, &message, Some(code))))
+                let failure = self.statement_error(&item.text, &message, Some(code));
+                // Such a statement has kept no rows, and its parent may follow.
+                if self.may_postpone() {
+                    return Some(InsertStep::RunAlone(item));
+                }
+                (item, Err(failure))
             }
             // It may have failed only because it shared the budgets of its request.
             Ok(Some(Stop { offset, violation: None })) => {
@@ -118,9 +125,43 @@ impl Shell {
         Some(InsertStep::Ended(item, result))
     }
 
-    fn server_reports_offsets(&mut self) -> bool {
+    /// Whether the server says at which statement of a string a request has failed.
+    pub(crate) fn server_reports_offsets(&mut self) -> bool {
         self.connection.identify_server();
         self.connection.release.is_some_and(Release::is_supported)
+    }
+}
+
+/// The statements of a transaction, in which each run of inserts is one string.
+pub(crate) struct JoinedStatements {
+    pub(crate) strings: Vec<Statement>,
+    /// For each string, the index of its first statement, and its inserts.
+    sources: Vec<(usize, InsertRun)>,
+}
+
+impl JoinedStatements {
+    pub(crate) fn new(statements: &[Statement]) -> Self {
+        let mut sources: Vec<(usize, InsertRun)> = Vec::new();
+        for (index, statement) in statements.iter().enumerate() {
+            let open_run =
+                sources.last_mut().map(|(_, run)| run).filter(|run| run.next_request().is_some());
+            if !open_run.is_some_and(|run| run.try_add(&statement.sql)) {
+                let mut run = InsertRun::default();
+                run.try_add(&statement.sql);
+                sources.push((index, run));
+            }
+        }
+        let string = |(first, run): &(usize, InsertRun)| match run.next_request() {
+            Some((_, text)) => Statement::new(text),
+            None => statements[*first].clone(),
+        };
+        Self { strings: sources.iter().map(string).collect(), sources }
+    }
+
+    /// The index of the statement at an offset of a string.
+    pub(crate) fn index_at(mut self, string: usize, offset: usize) -> usize {
+        let Some((first, run)) = self.sources.get_mut(string) else { return 0 };
+        *first + if run.next_request().is_some() { run.advance_past_failure(offset).0 } else { 0 }
     }
 }
 

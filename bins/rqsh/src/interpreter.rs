@@ -1,34 +1,33 @@
 //! Runs scripts, and the individual statements and dot commands in them.
 
 use std::{
+    borrow::Cow,
     fs::File,
-    io::{self, BufRead as _, BufReader, Read, Seek as _},
+    io::{self, Read},
     os::fd::AsFd as _,
     path::Path,
     time::Instant,
 };
 
-use rq_rows::{
-    migration::{ReadAhead, Refusal, UpSections},
-    script::Script,
-};
-use rq_sql::export::{RECOVER_PREAMBLE, storage_setting};
+use rq_sql::export::storage_setting;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::{self, print},
 };
 
 use crate::{
-    catalog, exports, history,
+    catalog::{self, CommandId},
+    exports,
+    forecast::{DEPTH_MAX, Extent, Forecast, find_script},
+    history,
     inserts::{InsertStep, PendingInserts},
     log::Log,
     output::mode::Mode,
-    script::{Item, ItemKind, ScriptParser},
+    reading::{Delivery, Part, ScriptEnd, ScriptReader, refused_at_start, unreadable},
+    script::{Item, ItemKind, Place},
+    session::{FailureCause, ScriptKnowledge},
     shell::{Shell, report},
 };
-
-/// The maximum nesting depth of scripts.
-const DEPTH_MAX: usize = 32;
 
 impl Shell {
     /// Runs one statement or dot command, and logs it.
@@ -48,17 +47,22 @@ impl Shell {
             self.target.note(&format!("> {text}"));
         }
         let group = self.connection.own_writes.begin_group();
-        let done = self.enclose_drops(item).and_then(|must_run| match item.kind {
-            _ if !must_run => Ok(()),
+        (self.last.failure_cause, self.scripts.failed_at) = (FailureCause::Other, None);
+        let done = match item.kind {
             ItemKind::Command => (self.run_command)(self, &item.text),
             ItemKind::Statement => {
                 self.last.text.clone_from(&item.text);
                 self.run_statement(&item.text)
             }
-        });
+        };
         // A script may have left writes of a transaction on the server queued.
         let done = if self.scripts.depth == 0 { done.and(self.catch_up()) } else { done };
         self.connection.record_writes(group, &done);
+        self.session.settle();
+        let count = self.session.transaction.as_ref().map_or(0, |open| open.statements.len());
+        let place = (self.scripts.depth > 0).then(|| self.scripts.place());
+        self.scripts.places.resize(count, place);
+
         let counts = self.last.counts.take();
         let is_queued = self.session.transaction.as_ref().is_some_and(|open| {
             open.live.as_ref().is_none_or(|live| live.affected.len() < open.statements.len())
@@ -90,16 +94,57 @@ impl Shell {
     pub(crate) fn run_script(
         &mut self,
         name: &str,
-        source: impl Read + Send,
+        source: impl Read + Send + 'static,
     ) -> Result<(), Failure> {
-        self.run_source(name, source, ReadAhead::Full)
+        self.enter_script(name, |shell, is_planned| {
+            shell.run_parts(source, Delivery::Stored, is_planned)
+        })
     }
 
-    fn run_source(
+    /// Runs a file, or standard input for `-`.
+    ///
+    /// # Errors
+    /// The file cannot be read, or see [`Shell::run_script`].
+    pub(crate) fn run_file(&mut self, path: &Path) -> Result<(), Failure> {
+        if path == Path::new("-") {
+            let name = "standard input";
+            let input = io::stdin()
+                .as_fd()
+                .try_clone_to_owned()
+                .map_err(|error| unreadable(name, 1, &error))?;
+            return self.run_open_file(name, &input.into(), io::stdin());
+        }
+
+        let path = find_script(path, self.scripts.directory.as_deref());
+        let name = path.display().to_string();
+        let opened = File::open(&path).and_then(|file| Ok((file.try_clone()?, file)));
+        let (file, source) =
+            opened.map_err(|error| Failure::new(Exit::NotFound, format!("{name}: {error}")))?;
+        let outer =
+            std::mem::replace(&mut self.scripts.directory, path.parent().map(Path::to_owned));
+        let done = self.run_open_file(&name, &file, source);
+        self.scripts.directory = outer;
+        done
+    }
+
+    /// Runs a `source` that reads from `file`.
+    fn run_open_file(
         &mut self,
         name: &str,
-        source: impl Read + Send,
-        read_ahead: ReadAhead,
+        file: &File,
+        source: impl Read + Send + 'static,
+    ) -> Result<(), Failure> {
+        self.enter_script(name, |shell, is_planned| {
+            shell.survey_large_file(name, file)?;
+            shell.run_parts(source, Delivery::of(file), is_planned)
+        })
+    }
+
+    /// Calls `run` within the script `name`, and tells it whether the plan of the outer script covers this one.
+    fn enter_script(
+        &mut self,
+        name: &str,
+        run: impl FnOnce(&mut Self, bool) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         if self.scripts.depth >= DEPTH_MAX {
             let message = format!(
@@ -107,49 +152,28 @@ impl Shell {
             );
             return Err(Failure::new(Exit::Usage, message));
         }
-        self.scripts.depth += 1;
-        let mut outcome = ScriptProgress { name, ..ScriptProgress::default() };
-        let outer = self.session.foreign_keys.script;
-        let read = self.run_lines(&mut outcome, source, read_ahead);
-        // An unreadable line is reached only if the inserts before it do not end the script.
-        self.run_pending_inserts(&mut outcome);
-        let read = if outcome.is_ended { Ok(()) } else { read };
-        let mut done = read.and(outcome.first.map_or(Ok(()), Err));
-        // Without a prompt, the next script of the command line may complete a rebuild.
-        if self.invocation.is_interactive && self.scripts.depth == 1 {
-            done = done.and_then(|()| self.commit_drops());
-            if self.session.foreign_keys.drops.take().is_some() {
-                self.discard_transaction();
-            }
+        let is_planned = self.scripts.plan.includes_next_script();
+        let outer_plan = (!is_planned).then(|| std::mem::take(&mut self.scripts.plan));
+        let outer_name = std::mem::replace(&mut self.scripts.name, name.into());
+        let (outer_line, outer_knowledge) = (self.scripts.line, self.session.foreign_keys.script);
+        if let Some(review) = self.session.foreign_keys.review.as_mut().filter(|_| !is_planned) {
+            review.allow_dump();
         }
-        self.session.foreign_keys.script = outer;
-        self.scripts.depth -= 1;
-        done
-    }
 
-    /// Runs a file. Inside a script, also looks in that script's directory, so that scripts work from any directory.
-    ///
-    /// # Errors
-    /// The file cannot be read, or see [`Shell::run_script`].
-    pub(crate) fn run_file(&mut self, path: &Path) -> Result<(), Failure> {
-        if path == Path::new("-") {
-            let input = io::stdin().as_fd().try_clone_to_owned().map(File::from);
-            let read_ahead = input.map_or(ReadAhead::Available, |input| read_ahead_of(&input));
-            return self.run_source("standard input", io::stdin(), read_ahead);
+        self.scripts.depth += 1;
+        let mut done = run(self, is_planned).map_err(|failure| self.abandon_enclosure(failure));
+        // Without a prompt, the next script of the command line may continue the enclosure.
+        if self.invocation.is_interactive && self.scripts.depth == 1 {
+            done = done.and(self.end_enclosure());
+            self.scripts.is_abandoned = false;
         }
-        let beside = self.scripts.directory.as_ref().map(|directory| directory.join(path));
-        let beside = beside.filter(|beside| !path.exists() && beside.exists());
-        let path = beside.as_deref().unwrap_or(path);
-        let name = path.display().to_string();
-        let file = File::open(path);
-        let file =
-            file.map_err(|error| Failure::new(Exit::NotFound, format!("{name}: {error}")))?;
-        check_large_file(&name, &file)?;
-        let read_ahead = read_ahead_of(&file);
-        let outer =
-            std::mem::replace(&mut self.scripts.directory, path.parent().map(Path::to_owned));
-        let done = self.run_source(&name, file, read_ahead);
-        self.scripts.directory = outer;
+        self.scripts.depth -= 1;
+
+        (self.scripts.name, self.scripts.line) = (outer_name, outer_line);
+        self.session.foreign_keys.script = outer_knowledge;
+        if let Some(plan) = outer_plan {
+            self.scripts.plan = plan;
+        }
         done
     }
 
@@ -167,99 +191,147 @@ impl Shell {
         done
     }
 
-    fn run_lines(
+    /// Reads and runs the innermost script.
+    fn run_parts(
         &mut self,
-        outcome: &mut ScriptProgress<'_>,
-        source: impl Read + Send,
-        read_ahead: ReadAhead,
+        source: impl Read + Send + 'static,
+        delivery: Delivery,
+        is_planned: bool,
     ) -> Result<(), Failure> {
-        let name = if outcome.name.is_empty() { "--command" } else { outcome.name };
-        let source = Script::open(source).map_err(|error| unreadable(name, 1, &error))?;
-        let source = UpSections::open(source, name, read_ahead);
-        let mut source = source.map_err(|refusal| refused_at_start(&refusal))?;
-        if let Some(notice) = source.notice() {
-            terminal::say(&notice);
-        }
-        self.review_script((read_ahead == ReadAhead::Full).then(|| source.text_ahead()))?;
-        outcome.has_undo = has_undo(source.text_ahead().0);
+        let (mut reader, notice) =
+            ScriptReader::open(&self.scripts.name, source, delivery, self.invocation.is_rqlite)?;
+        notice.iter().for_each(|notice| terminal::say(notice));
 
-        let mut source = BufReader::with_capacity(Script::HEAD_BYTES, source);
-        let mut script = ScriptParser::new(self.invocation.is_rqlite);
-        let mut bytes = Vec::new();
-        for number in 1.. {
-            // The writer of a pipe may wait for the effect of what it has sent.
-            if read_ahead == ReadAhead::Available && !source.buffer().contains(&b'\n') {
-                self.run_pending_inserts(outcome);
-                if outcome.is_ended {
-                    return Ok(());
-                }
+        let mut progress = ScriptProgress::default();
+        let mut has_start = true;
+        loop {
+            let part =
+                reader.next_part(self.wait_max()).ok_or_else(|| self.time_out_enclosure())?;
+            self.record_wait(part.waited);
+            if let Some(ScriptEnd::Refused(reason)) = part.end.as_ref().filter(|_| has_start) {
+                return Err(refused_at_start(reason));
             }
+            if !is_planned {
+                self.plan_part(&part, delivery, has_start)?;
+            }
+            has_start &= part.items.is_empty();
+            self.run_items(&mut progress, &part.items);
 
-            bytes.clear();
-            let wrong = |reason: String| {
-                Failure::new(Exit::Usage, format!("{}:{number}: {reason}", outcome.name))
-            };
-            let length = source.read_until(b'\n', &mut bytes);
-            if length.map_err(|error| unreadable(outcome.name, number, &error))? == 0 {
-                break;
-            }
-            let line = std::str::from_utf8(&bytes);
-            let line = line.map_err(|_| wrong("invalid UTF-8".to_owned()))?;
-            let is_idle = script.is_idle();
-            let line = if is_idle && line.trim() == RECOVER_PREAMBLE { "" } else { line };
-            if is_idle && line.trim() == exports::FAILED_DUMP_END {
-                self.discard_transaction();
-                return Err(exports::failed_dump(&format!("{name}:{number}")));
-            }
-            for item in script.push(line.strip_suffix('\n').unwrap_or(line)) {
-                self.run_or_defer(outcome, &item);
-                if outcome.is_ended {
-                    return Ok(());
+            match part.end {
+                // An unreadable line is reached only if the items before it do not end the script.
+                _ if progress.is_ended => break,
+                Some(ScriptEnd::Complete) => break,
+                Some(ScriptEnd::Refused(reason)) => {
+                    return Err(Failure::new(
+                        Exit::Invalid,
+                        format!("{reason}. The script was run up to that line"),
+                    ));
                 }
+                Some(ScriptEnd::FailedDump(failure)) => {
+                    self.discard_transaction();
+                    return Err(failure);
+                }
+                Some(ScriptEnd::Unreadable(failure)) => return Err(failure),
+                None if is_planned => {}
+                None => self
+                    .end_part(delivery == Delivery::Pipe)
+                    .map_err(|failure| self.scripts.locate(failure))?,
             }
         }
-        if let Some(item) = script.finish() {
-            self.run_or_defer(outcome, &item);
+        progress.first.map_or(Ok(()), Err)
+    }
+
+    /// Makes the plan for a part of the innermost script.
+    fn plan_part(
+        &mut self,
+        part: &Part,
+        delivery: Delivery,
+        has_start: bool,
+    ) -> Result<(), Failure> {
+        // Another client may have changed the schema while the shell was waiting.
+        if delivery != Delivery::Stored {
+            self.session.foreign_keys.script = ScriptKnowledge::Unknown;
         }
-        Ok(())
+        if delivery == Delivery::Terminal {
+            return Ok(());
+        }
+        let mut forecast = Forecast::new(self.invocation.is_rqlite);
+        let (name, directory) = (&self.scripts.name, self.scripts.directory.as_deref());
+        forecast.add_items(
+            name,
+            part.items.iter().map(Cow::Borrowed),
+            directory,
+            self.scripts.depth,
+        );
+        let has_end = matches!(part.end, Some(ScriptEnd::Complete));
+        self.plan_script(&forecast, Extent { has_start, has_end, is_all_input: false })
+    }
+
+    fn run_items(&mut self, progress: &mut ScriptProgress, items: &[Item]) {
+        progress.has_undo |=
+            items.iter().any(|item| matches!(item.command(), Some((CommandId::Undo, _))));
+        for item in items {
+            self.run_or_defer(progress, item);
+            if progress.is_ended {
+                return;
+            }
+        }
+        // The writer of a pipe may wait for the effect of what it has sent.
+        self.run_pending_inserts(progress);
     }
 
     /// Runs an item, unless it is an insert that may share its request with the next ones.
-    fn run_or_defer(&mut self, outcome: &mut ScriptProgress<'_>, item: &Item) {
-        let may_defer = !outcome.has_undo && self.may_combine_inserts();
-        if may_defer && outcome.inserts.try_add(item) {
-            return;
+    fn run_or_defer(&mut self, progress: &mut ScriptProgress, item: &Item) {
+        let may_defer = !progress.has_undo
+            && self.may_combine_inserts()
+            && !self.scripts.plan.encloses_next_step()
+            && self.session.carryover.temporary_need_of(&item.text).is_none();
+        let mut is_deferred = may_defer && progress.inserts.try_add(item);
+        if !is_deferred {
+            self.run_pending_inserts(progress);
+            if progress.is_ended {
+                return;
+            }
+            // One of the earlier inserts may have begun an enclosure.
+            is_deferred = may_defer && self.may_combine_inserts() && progress.inserts.try_add(item);
         }
-        self.run_pending_inserts(outcome);
-        if outcome.is_ended {
-            return;
-        }
-        if !(may_defer && outcome.inserts.try_add(item)) {
-            self.run_item(outcome, item);
+
+        self.scripts.plan.steps_begun += 1;
+        if is_deferred {
+            self.session.carryover.add(&item.text);
+        } else {
+            self.run_item(progress, item);
         }
     }
 
-    fn run_pending_inserts(&mut self, outcome: &mut ScriptProgress<'_>) {
-        let mut inserts = std::mem::take(&mut outcome.inserts);
-        while !outcome.is_ended
+    fn run_pending_inserts(&mut self, progress: &mut ScriptProgress) {
+        let mut inserts = std::mem::take(&mut progress.inserts);
+        while !progress.is_ended
             && let Some(step) = self.send_inserts(&mut inserts)
         {
             match step {
-                InsertStep::RunAlone(item) => self.run_item(outcome, item),
-                InsertStep::Ended(item, Err(failure)) if !outcome.name.is_empty() => {
-                    self.end_item(outcome, item, exports::judge_failure(&item.text, failure));
+                InsertStep::RunAlone(item) => self.run_item(progress, item),
+                InsertStep::Ended(item, Err(failure)) if !self.scripts.name.is_empty() => {
+                    self.end_item(progress, item, exports::judge_failure(&item.text, failure));
                 }
-                InsertStep::Ended(item, done) => self.end_item(outcome, item, done),
+                InsertStep::Ended(item, done) => self.end_item(progress, item, done),
             }
         }
     }
 
-    /// Runs a statement of the file `name`, which another program may have exported.
-    fn run_from_file(&mut self, name: &str, item: &Item) -> Result<(), Failure> {
+    /// Runs an item of the innermost script. If that is a file, another program may have exported it.
+    ///
+    /// # Errors
+    /// See [`Shell::run`].
+    pub(crate) fn run_item_of_script(&mut self, item: &Item) -> Result<(), Failure> {
+        if item.kind == ItemKind::Command || self.scripts.name.is_empty() || self.is_typed() {
+            return self.run(item);
+        }
         if storage_setting(&item.text).is_some() {
+            let place = self.scripts.place();
             self.say(&format!(
-                "{name}:{}: skipped, because the cluster manages its storage: {}",
-                item.line, item.text
+                "{place}: skipped, because the cluster manages its storage: {}",
+                item.text
             ));
             return Ok(());
         }
@@ -269,34 +341,22 @@ impl Shell {
         self.run(item).or_else(|failure| exports::judge_failure(&item.text, failure))
     }
 
-    /// Whether a failure ends all scripts even with `--keep-going`, because of Ctrl-C or another signal.
+    /// Whether a failure ends all scripts even with `--keep-going`, because of a signal, or because the following
+    /// statements rely on earlier ones that were rolled back.
     pub(crate) fn is_stopped_by(&self, failure: &Failure) -> bool {
-        failure.exit.is_signal() || self.connection.is_interrupted()
+        failure.exit.is_signal() || self.connection.is_interrupted() || self.scripts.is_abandoned
     }
 
     /// Runs one item of a script.
-    fn run_item(&mut self, outcome: &mut ScriptProgress<'_>, item: &Item) {
-        self.scripts.line = item.line;
-        let is_from_file =
-            item.kind == ItemKind::Statement && !outcome.name.is_empty() && !self.is_typed();
-        let done = if self.connection.is_interrupted() {
-            // Ctrl-C came while the shell was waiting for this item.
-            Ok(())
-        } else if is_from_file {
-            self.run_from_file(outcome.name, item)
-        } else {
-            self.run(item)
-        };
-        self.end_item(outcome, item, done);
+    fn run_item(&mut self, progress: &mut ScriptProgress, item: &Item) {
+        // Ctrl-C may have come while the shell was waiting for this item.
+        let is_wanted = !self.connection.is_interrupted();
+        let done = if is_wanted { self.run_step(item, Self::run_item_of_script) } else { Ok(()) };
+        self.end_item(progress, item, done);
     }
 
     /// Reports the result of an item, and records whether the script continues.
-    fn end_item(
-        &mut self,
-        outcome: &mut ScriptProgress<'_>,
-        item: &Item,
-        done: Result<(), Failure>,
-    ) {
+    fn end_item(&mut self, progress: &mut ScriptProgress, item: &Item, done: Result<(), Failure>) {
         self.scripts.line = 1;
         let done = done.and_then(|()| match self.connection.is_interrupted() {
             // Ctrl-C came during a write, which was allowed to finish.
@@ -307,15 +367,11 @@ impl Shell {
             false => Ok(()),
         });
         if let Err(mut failure) = done {
-            failure.message = match (outcome.name, item.line) {
-                // Add no location to an error that was already reported, or to single-line input.
-                _ if failure.message.is_empty() => failure.message,
-                ("", 1) => failure.message,
-                ("", line) => format!("line {line}: {}", failure.message),
-                (name, line) => format!("{name}:{line}: {}", failure.message),
-            };
+            let own_place = Place { line: item.line, ..self.scripts.place() };
+            failure.message =
+                self.scripts.failed_at.take().unwrap_or(own_place).before(failure.message);
             let is_stopped = self.is_stopped_by(&failure);
-            outcome.is_ended = self.options.stops_on_error || is_stopped;
+            progress.is_ended = self.options.stops_on_error || is_stopped;
             if self.invocation.is_rqlite && !self.invocation.is_interactive {
                 // As in rqlite's shell: errors go to standard output, and SQL errors leave the exit code at 0.
                 drop(print(format!("Error: {}\n", failure.message).as_bytes()));
@@ -324,73 +380,22 @@ impl Shell {
                     return;
                 }
             }
-            if is_stopped || outcome.is_ended && outcome.first.is_none() {
+            if is_stopped || progress.is_ended && progress.first.is_none() {
                 // Any earlier failure was printed already. This one says what became of a write.
-                outcome.first = Some(failure);
+                progress.first = Some(failure);
             } else {
                 report(&failure);
                 let silent = Failure::new(failure.exit, "");
-                outcome.first.get_or_insert(silent);
+                progress.first.get_or_insert(silent);
             }
         }
-        outcome.is_ended |= self.scripts.exit_code.is_some();
-    }
-}
-
-/// Whether a script has a line that may be `.undo`.
-fn has_undo(text: &[u8]) -> bool {
-    let text = std::str::from_utf8(text).unwrap_or_default();
-    text.lines().any(|line| line.trim_start().starts_with(".un"))
-}
-
-/// The writer of a pipe may wait for the results of a statement before it sends the next one.
-fn read_ahead_of(file: &File) -> ReadAhead {
-    if file.metadata().is_ok_and(|metadata| metadata.is_file()) {
-        ReadAhead::Full
-    } else {
-        ReadAhead::Available
-    }
-}
-
-/// Checks the annotations in a file that is too large to be read ahead, and rewinds the file.
-fn check_large_file(name: &str, mut file: &File) -> Result<(), Failure> {
-    let is_large = file
-        .metadata()
-        .is_ok_and(|metadata| metadata.is_file() && metadata.len() > ReadAhead::BYTES_MAX as u64);
-    if !is_large {
-        return Ok(());
-    }
-    // The run itself reports any other error, with its line.
-    if let Ok(script) = Script::open(file) {
-        let sections = UpSections::open(script, name, ReadAhead::Available);
-        let mut sections = sections.map_err(|refusal| refused_at_start(&refusal))?;
-        if let Err(error) = io::copy(&mut sections, &mut io::sink())
-            && let Some(refusal) = Refusal::of(&error)
-        {
-            return Err(refused_at_start(refusal));
-        }
-    }
-    file.rewind().map_err(|error| unreadable(name, 1, &error))
-}
-
-fn refused_at_start(refusal: &Refusal) -> Failure {
-    Failure::new(Exit::Invalid, format!("{refusal}. Nothing in this script was run"))
-}
-
-/// The failure for a script that cannot be read from this line on.
-fn unreadable(name: &str, line: usize, error: &io::Error) -> Failure {
-    match Refusal::of(error) {
-        Some(refusal) => {
-            Failure::new(Exit::Invalid, format!("{refusal}. The script was run up to that line"))
-        }
-        None => Failure::new(Exit::Usage, format!("{name}:{line}: {error}")),
+        progress.is_ended |= self.scripts.exit_code.is_some();
     }
 }
 
 /// The progress of a running script.
 #[derive(Default)]
-struct ScriptProgress<'a> {
-    name: &'a str,
+struct ScriptProgress {
     /// The first failure. Its message is empty if it was already printed.
     first: Option<Failure>,
     is_ended: bool,

@@ -1,10 +1,11 @@
 //! The SQL shell: runs statements from a prompt, the command line or scripts, on an rq or rqlite cluster.
 //!
-//! [`cli`] parses the flags and `access` builds the client. Input comes from the prompt (`input`) or from a file, and `script`
-//! splits both into items, which `interpreter` runs. A dot command is defined in `catalog` and handled in `commands`. A statement
-//! goes to `statement`, which queues it in a `transaction`, runs it in one that is `live` on the server, or passes it to
-//! `request`. There `connection` sends it, `output` prints its rows as they arrive, and `summary` describes the result.
-//! `foreign_keys` and `drops` enforce foreign keys, and `lookup` and `diagnostic` explain errors.
+//! [`cli`] parses the flags and `access` builds the client. Input comes from the prompt (`input`) or from a file (`reading`),
+//! and `script` splits both into items, which `interpreter` runs. A dot command is defined in `catalog` and handled in
+//! `commands`. A statement goes to `statement`, which queues it in a `transaction`, runs it in one that is `live` on the server,
+//! or passes it to `request`. There `connection` sends it, `output` prints its rows as they arrive, and `summary` describes the
+//! result. `forecast` reads a script ahead, so that `enclosure` can make several of its statements one transaction.
+//! `foreign_keys` enforces foreign keys, and `lookup` and `diagnostic` explain errors.
 //!
 //! The modules are declared from the bottom up: each uses only those in its own group or an earlier one.
 
@@ -17,12 +18,15 @@ mod output;
 mod own_writes;
 mod parameters;
 mod plan;
+mod reading;
 mod script;
 mod server;
 mod similar;
 mod sql;
 mod sqlite3_flags;
+mod steps;
 mod units;
+mod words;
 
 // The parts of the shell's state.
 mod access;
@@ -40,7 +44,8 @@ mod suggest;
 // Running statements and scripts.
 mod commit;
 mod confirm;
-mod drops;
+mod enclosure;
+mod forecast;
 mod foreign_keys;
 mod inserts;
 mod interpreter;
@@ -82,6 +87,7 @@ pub use crate::output::mode::Mode;
 use crate::{
     access::Connector,
     cli::{Cli, ScriptSource},
+    forecast::{Extent, Forecast},
     options::{DEFAULT_PROMPT, Options, Timer},
     output::{default_mode, mode::Style},
     shell::{Invocation, Shell, report},
@@ -181,14 +187,19 @@ fn run_sources(shell: &mut Shell, sources: &[ScriptSource], is_whole: bool) -> R
     if is_whole {
         shell.session.is_one_transaction = true;
         shell.begin(false)?;
+        shell.session.carryover.add("BEGIN");
     }
+    plan_sources(shell, sources)?;
+
     let mut first = None;
     for source in sources {
+        shell.scripts.plan.steps_begun += 1;
         let done = match source {
-            ScriptSource::Text(text) => shell.run_script("", text.as_bytes()),
+            ScriptSource::Text(text) => shell.run_script("", io::Cursor::new(text.clone())),
             ScriptSource::File(path) => shell.run_file(path),
         };
         if let Err(failure) = done {
+            let failure = shell.abandon_enclosure(failure);
             if shell.options.stops_on_error || is_whole || shell.is_stopped_by(&failure) {
                 return Err(failure);
             }
@@ -201,15 +212,25 @@ fn run_sources(shell: &mut Shell, sources: &[ScriptSource], is_whole: bool) -> R
     }
     if is_whole {
         // Roll back if the script exits with a non-zero code.
-        if shell.scripts.exit_code.is_some_and(|code| code > 0) {
-            shell.roll_back()
-        } else {
-            shell.commit()
-        }?;
+        let has_failed = shell.scripts.exit_code.is_some_and(|code| code > 0);
+        let ended = if has_failed { shell.roll_back() } else { shell.commit() };
+        ended.map_err(|failure| shell.scripts.locate(failure))?;
     }
-    shell.commit_drops()?;
+    shell.end_enclosure()?;
     shell.end_of_input()?;
     first.map_or(Ok(()), Err)
+}
+
+/// Makes one plan for all scripts of the command line.
+fn plan_sources(shell: &mut Shell, sources: &[ScriptSource]) -> Result<(), Failure> {
+    let mut forecast = Forecast::new(shell.invocation.is_rqlite);
+    for source in sources {
+        match source {
+            ScriptSource::Text(text) => forecast.add_text(text),
+            ScriptSource::File(path) => forecast.add_file(path, None, 0),
+        }
+    }
+    shell.plan_script(&forecast, Extent { has_start: true, has_end: true, is_all_input: true })
 }
 
 /// Runs the interactive prompt.

@@ -12,6 +12,7 @@ use rq_client::{
     Executed, Statement, Transaction as ServerTransaction, TransactionError, TransactionMode,
     TransactionOptions, Value,
 };
+use rq_sql::foreign_keys::{DEFER_ORPHAN_CHECK, ENFORCE_EXCEPT_DROP};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -21,7 +22,7 @@ use crate::{
     connection::{ResponseInfo, count_seconds},
     output::present::Presenter,
     server::Server,
-    session::{Live, Transaction},
+    session::{FailureCause, Live, Transaction},
     shell::Shell,
     sql::{self, StatementEffect},
     summary::Execution,
@@ -101,7 +102,7 @@ impl Shell {
         let (executed, ended) = self.send_live(&statements);
         let mut done = self.record(&statements, executed, began.elapsed());
         // The rest of a script may rely on this result, as a DELETE does on an export.
-        if !self.invocation.is_interactive && (ended.is_err() || done.output_failure.is_some()) {
+        if !self.can_resume() && (ended.is_err() || done.output_failure.is_some()) {
             self.abort_live();
             self.target.abandon_file();
         }
@@ -142,7 +143,7 @@ impl Shell {
         let Some(mut done) = done else { return Ok(()) };
         self.describe(&done);
         let Some(failure) = done.output_failure.take() else { return Ok(()) };
-        if !self.invocation.is_interactive {
+        if !self.can_resume() {
             self.abort_live();
         }
         Err(self.with_abort_advice(failure))
@@ -175,13 +176,16 @@ impl Shell {
         while let Some((first, batch)) = self.session.transaction.as_ref().and_then(next_batch) {
             let began = Instant::now();
             let (executed, ended) = self.send_live(&batch);
-            let number = first + executed.len() + 1;
+            let offset = executed.len();
             let done = self.record(&batch, executed, began.elapsed());
             if let Err(Failure { exit, message }) = ended {
                 self.abort_live();
                 self.target.abandon_file();
-                let message = format!("statement {number} of the transaction: {message}");
-                return Err(Failure::new(exit, message));
+                let text = batch.get(offset).map_or("", |failed| failed.sql.as_str());
+                return Err(Failure::new(
+                    exit,
+                    self.within_transaction(first + offset, text, &message),
+                ));
             }
             match &mut total {
                 Some(total) => total.append(done),
@@ -219,12 +223,13 @@ impl Shell {
             return Ok(false);
         }
 
-        let is_read_only = self.options.is_read_only;
+        let (is_read_only, is_enclosure) =
+            (self.options.is_read_only, self.session.enclosure.is_some());
         let queued = self.open_transaction();
         let is_write = |one: &Statement| sql::effect(&one.sql) == StatementEffect::Writes;
         let mode = if is_read_only {
             TransactionMode::ReadOnly
-        } else if queued.is_immediate || queued.statements.iter().any(is_write) {
+        } else if is_enclosure || queued.is_immediate || queued.statements.iter().any(is_write) {
             TransactionMode::Immediate
         } else {
             TransactionMode::Deferred
@@ -233,6 +238,13 @@ impl Shell {
             Ok(open) => self.open_transaction().live = Some(Live::new(open)),
             Err(TransactionError::Unsupported(_)) => return Ok(false),
             Err(error) => return Err(self.live_failure("BEGIN", error)),
+        }
+
+        // Unlike a queued transaction, this one cannot be sent again if a row precedes its parent.
+        if self.expects_missing_parents()
+            && self.session.foreign_keys.session_pragma == Some(ENFORCE_EXCEPT_DROP)
+        {
+            self.send_live(&[Statement::new(DEFER_ORPHAN_CHECK)]).1?;
         }
         Ok(true)
     }
@@ -255,10 +267,10 @@ impl Shell {
             Ok(Err(error)) => {
                 self.restore_live(open);
                 let mut failure = self.live_failure("COMMIT", error);
-                if !self.invocation.is_interactive {
+                if !self.invocation.is_interactive && self.session.enclosure.is_none() {
                     self.abort_live();
                 }
-                if !self.session.is_aborted() {
+                if !self.session.is_aborted() && self.can_resume() {
                     failure.message.push_str(
                         "\nThe transaction is still open: COMMIT tries again, ROLLBACK ends it",
                     );
@@ -306,6 +318,11 @@ impl Shell {
         match sent {
             Ok((executed, ended)) => {
                 let text = statements.get(executed.len()).map_or("", |failed| failed.sql.as_str());
+                if ended.is_err() {
+                    self.scripts.blame(
+                        self.session.live().map_or(0, |live| live.affected.len()) + executed.len(),
+                    );
+                }
                 (executed, ended.map_err(|error| self.live_failure(text, error)))
             }
             Err(interrupted) => (Vec::new(), Err(interrupted)),
@@ -371,7 +388,9 @@ impl Shell {
     }
 
     fn live_failure(&mut self, text: &str, error: TransactionError) -> Failure {
-        match error {
+        // Other than for a conflict clause, a node aborts a transaction that holds the lock only at a limit.
+        let is_limit = matches!(&error, TransactionError::Aborted { code, .. } if !code.starts_with("SQLITE_CONSTRAINT"));
+        let failure = match error {
             TransactionError::Statement { code, message, .. }
             | TransactionError::Aborted { code, message, .. } => {
                 let code = match code.as_str() {
@@ -388,11 +407,15 @@ impl Shell {
             }
             TransactionError::NotDone(error) => error.into(),
             other => Failure::new(Exit::Sql, other.to_string()),
+        };
+        if is_limit {
+            self.last.failure_cause = FailureCause::Limit;
         }
+        failure
     }
 
     fn with_abort_advice(&self, mut failure: Failure) -> Failure {
-        if self.session.is_aborted() {
+        if self.session.is_aborted() && self.session.enclosure.is_none() {
             let is_interactive = self.invocation.is_interactive;
             let advice =
                 if is_interactive { ABORTED_ADVICE } else { "The transaction was rolled back" };

@@ -20,6 +20,7 @@ use crate::{
     diagnostic,
     output::present::cells,
     parameters, plan, scope,
+    session::FailureCause,
     shell::Shell,
     sql::{self, StatementEffect},
 };
@@ -131,8 +132,11 @@ impl Shell {
     /// # Errors
     /// The plan cannot be obtained.
     pub(crate) fn plan(&mut self, text: &str) -> Result<String, Failure> {
-        let query =
-            parameters::bind(&format!("EXPLAIN QUERY PLAN {text}"), &self.session.parameters)?;
+        // Nothing is run, so a parameter needs no value.
+        let query = parameters::bind_or_null(
+            &format!("EXPLAIN QUERY PLAN {text}"),
+            &self.session.parameters,
+        )?;
         let rows = self.rows(query, self.options.level)?;
         Ok(plan::tree(&rows))
     }
@@ -160,6 +164,11 @@ impl Shell {
         {
             explained.push_str(&format!("\n{advice}"));
         }
+        self.last.failure_cause = match code.and_then(Code::from_name) {
+            _ if self.lacks_enforced_parent(message) => FailureCause::MissingParent,
+            Some(Code::BudgetExceeded | Code::ResultTooLarge | Code::TooBig) => FailureCause::Limit,
+            _ => FailureCause::Other,
+        };
         let exit = match code.and_then(Code::from_name) {
             Some(Code::StaleRead | Code::LeaderNotFound | Code::DiskFull) => Exit::NotReady,
             Some(code)

@@ -21,6 +21,22 @@ pub(crate) type Parameters = BTreeMap<String, Value>;
 /// # Errors
 /// A parameter has no value.
 pub(crate) fn bind(sql: &str, values: &Parameters) -> Result<Statement, Failure> {
+    bind_with_default(sql, values, None)
+}
+
+/// Like [`bind`], but a parameter without a value is NULL.
+///
+/// # Errors
+/// Such a parameter is really the operator `::` of PostgreSQL.
+pub(crate) fn bind_or_null(sql: &str, values: &Parameters) -> Result<Statement, Failure> {
+    bind_with_default(sql, values, Some(&Value::Null))
+}
+
+fn bind_with_default(
+    sql: &str,
+    values: &Parameters,
+    default: Option<&Value>,
+) -> Result<Statement, Failure> {
     // The name at each position: `None` if the position is unused, and empty for `?`.
     let mut names: Vec<Option<&str>> = Vec::new();
     for token in tokens(sql).filter(|token| token.kind == TokenKind::Variable) {
@@ -42,8 +58,9 @@ pub(crate) fn bind(sql: &str, values: &Parameters) -> Result<Statement, Failure>
             continue;
         };
         let key = if name.is_empty() { (index + 1).to_string() } else { name.to_owned() };
-        let Some(value) = values.get(&key) else {
-            if sql.contains(&format!("::{key}")) {
+        let is_cast = || sql.contains(&format!("::{key}"));
+        let Some(value) = values.get(&key).or_else(|| default.filter(|_| !is_cast())) else {
+            if is_cast() {
                 let message = format!("SQLite has no :: operator; use CAST(VALUE AS {key})");
                 return Err(Failure::new(Exit::Usage, message));
             }

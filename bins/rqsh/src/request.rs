@@ -18,6 +18,7 @@ use rq_terminal::{
 use crate::{
     connection::Call,
     output::present::{Presenter, StatementOutcome},
+    session::FailureCause,
     shell::Shell,
     sql::{self, StatementEffect},
     summary::Execution,
@@ -146,6 +147,10 @@ impl Shell {
         let error = error.or(self.target.release(!is_refused).err());
         let finished = self.target.finish();
         warn_of_ambiguity(has_replacements, ambiguous);
+        // A node refuses a whole request with this exit code if that has too many bytes or statements.
+        if response.as_ref().is_err_and(|failure| failure.exit == Exit::Failed) {
+            self.last.failure_cause = FailureCause::Limit;
+        }
         let mut response = response.map_err(|failure| self.with_read_advice(failure))?;
         response.elapsed = response.elapsed.saturating_sub(paged);
         self.session.last_index = response.tail.raft_index.or(self.session.last_index);

@@ -4,12 +4,14 @@
 //! Everything else is SQL. A statement ends at its `;` regardless of line breaks, even if it is the argument of a
 //! command. The last `;` is optional.
 
+use std::{fmt, sync::Arc};
+
 use rq_sql::{
     split::Splitter,
     token::{TokenKind, tokens},
 };
 
-use crate::catalog;
+use crate::catalog::{self, CommandId};
 
 /// For longer statements the continuation prompt does not show what is missing: each line of a paste would rescan all
 /// earlier ones.
@@ -27,6 +29,41 @@ pub(crate) struct Item {
     pub(crate) text: String,
     /// The line on which the item starts, counted from 1.
     pub(crate) line: usize,
+}
+
+impl Item {
+    /// The command and its arguments, if the item is a known command.
+    pub(crate) fn command(&self) -> Option<(CommandId, &str)> {
+        let text = Some(&*self.text).filter(|_| self.kind == ItemKind::Command)?;
+        let (name, arguments) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+        Some((catalog::find(name).ok()?.id, arguments.trim()))
+    }
+}
+
+/// Where an item starts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Place {
+    /// The name of the script; empty if it is on the command line.
+    pub(crate) script: Arc<str>,
+    /// The line, counted from 1.
+    pub(crate) line: usize,
+}
+
+impl Place {
+    /// Adds the place to a message, unless that was reported already, or the input is a single line.
+    pub(crate) fn before(&self, message: String) -> String {
+        let is_obvious = self.script.is_empty() && self.line == 1;
+        if message.is_empty() || is_obvious { message } else { format!("{self}: {message}") }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &*self.script {
+            "" => write!(f, "line {}", self.line),
+            script => write!(f, "{script}:{}", self.line),
+        }
+    }
 }
 
 /// The kind of a script item.

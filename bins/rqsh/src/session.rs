@@ -1,12 +1,24 @@
 //! The SQL state that a database connection would hold. Each request has its own connection, so the shell holds it instead.
 
-use std::{collections::BTreeMap, time::Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use rq_client::Statement;
 use rq_command::foreign_keys::SchemaVersion;
-use rq_sql::foreign_keys::Review;
+use rq_sql::{
+    foreign_keys::Review,
+    script::{Carryover, Reason, Savepoints, Span},
+};
+use rq_terminal::failure::Failure;
 
-use crate::{parameters::Parameters, sql};
+use crate::{
+    parameters::Parameters,
+    script::{Item, Place},
+    sql,
+};
 
 /// The state that outlasts a statement.
 #[derive(Debug, Default)]
@@ -15,10 +27,16 @@ pub(crate) struct ShellState {
     pub(crate) parameters: Parameters,
     /// The open transaction.
     pub(crate) transaction: Option<Transaction>,
+    /// Set if the shell has begun that transaction for a script.
+    pub(crate) enclosure: Option<Enclosure>,
     /// Whether `--transaction` opened the transaction, which then ends only with the script.
     pub(crate) is_one_transaction: bool,
     /// The PRAGMAs that affect later statements, by name. They are sent again with every request.
-    pub(crate) pragmas: BTreeMap<&'static str, Statement>,
+    pub(crate) pragmas: BTreeMap<String, Statement>,
+    /// Those that the open transaction has set. They join the others when it ends.
+    pub(crate) later_pragmas: BTreeMap<String, Statement>,
+    /// The temporary objects and the counters that a connection would have.
+    pub(crate) carryover: Carryover,
     /// The Raft index of the shell's last write. A node must have applied it before the schema is read from it.
     pub(crate) last_index: Option<u64>,
     /// How foreign keys are enforced.
@@ -42,19 +60,19 @@ pub(crate) struct ForeignKeys {
     pub(crate) pragma: Option<&'static str>,
     /// The PRAGMA with which the last transaction on the server began.
     pub(crate) session_pragma: Option<&'static str>,
-    /// The review of the open transaction, if the shell has begun that for a `DROP TABLE`.
-    pub(crate) drops: Option<Review>,
+    /// Whether the next transaction is checked for orphans only at its end.
+    pub(crate) defers_check: bool,
 }
 
 /// How much of a script is known before it runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum ScriptKnowledge {
-    /// The statements are typed, or come from a pipe.
+    /// The statements are typed.
     #[default]
     Unknown,
-    /// The script is a file, or part of the command line.
+    /// The next statements have been read ahead.
     Known,
-    /// It is also a dump, to its end.
+    /// They are also a dump, to the end of their script.
     Dump,
 }
 
@@ -74,10 +92,117 @@ pub(crate) struct Transaction {
     pub(crate) is_concurrent: bool,
     /// Whether `BEGIN IMMEDIATE` or `BEGIN EXCLUSIVE` began it.
     pub(crate) is_immediate: bool,
-    /// If its BEGIN has followed the drop of a parent table, whose statements it now includes: their review.
-    pub(crate) earlier_drops: Option<Review>,
+    /// The position of its start in [`ShellState::carryover`].
+    pub(crate) start: usize,
     /// `None` if the statements are queued until COMMIT.
     pub(crate) live: Option<Live>,
+}
+
+/// What `forecast` has found out about the next steps of a script. Each item is a step, and so is each `-c` and `-f`.
+#[derive(Debug, Default)]
+pub(crate) struct ScriptPlan {
+    /// The remaining steps that form one transaction.
+    pub(crate) spans: VecDeque<Span>,
+    /// The steps that run a script whose own steps are part of this plan.
+    pub(crate) included: BTreeSet<usize>,
+    pub(crate) steps_begun: usize,
+    /// Whether the plan covers all that can still run.
+    pub(crate) is_complete: bool,
+}
+
+impl ScriptPlan {
+    /// Whether the running step starts a script that this plan covers.
+    pub(crate) fn includes_next_script(&self) -> bool {
+        self.steps_begun.checked_sub(1).is_some_and(|step| self.included.contains(&step))
+    }
+
+    /// Whether the next step shares a transaction with others.
+    pub(crate) fn encloses_next_step(&self) -> bool {
+        self.spans.front().is_some_and(|span| span.steps.start <= self.steps_begun)
+    }
+
+    /// Why the running step shares a transaction with others, if it does.
+    pub(crate) fn current_reason(&self) -> Option<&Reason> {
+        self.spans
+            .front()
+            .filter(|span| span.steps.start < self.steps_begun)
+            .map(|span| &span.reason)
+    }
+
+    /// Removes the spans whose last step has begun, and returns whether there was one.
+    pub(crate) fn end_spans(&mut self) -> bool {
+        let ended = self.spans.iter().take_while(|span| span.steps.end <= self.steps_begun).count();
+        self.spans.drain(..ended);
+        ended > 0
+    }
+
+    /// Lets the remaining steps of the running span commit singly.
+    pub(crate) fn skip_current_span(&mut self) {
+        if self.current_reason().is_some() {
+            self.spans.pop_front();
+        }
+    }
+}
+
+/// A transaction that the shell has begun for statements of a script; see `enclosure`.
+#[derive(Debug)]
+pub(crate) struct Enclosure {
+    pub(crate) cause: EnclosureCause,
+    /// The place of its first statement.
+    pub(crate) start: Place,
+    /// The script's own transaction within it.
+    pub(crate) savepoints: Savepoints,
+    /// Set once its commit has failed on a foreign key.
+    pub(crate) postponement: Option<Postponement>,
+    /// Its statements and imports with the names of their scripts, as long as they could also commit singly.
+    pub(crate) items: Option<Vec<(Arc<str>, Item)>>,
+    /// How long it has waited for a pipe.
+    pub(crate) waited: Duration,
+}
+
+/// Why the shell has begun a transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum EnclosureCause {
+    Planned(Reason),
+    /// A parent table is dropped, which the plan has not foreseen, or does not cover.
+    Drop,
+    /// A write has failed on a foreign key.
+    MissingParent,
+}
+
+/// The first failure of an [`Enclosure`] on a foreign key. It is the script's error, unless later writes supply the parent.
+#[derive(Debug)]
+pub(crate) struct Postponement {
+    pub(crate) failure: Failure,
+    pub(crate) place: Place,
+    /// The number of writes in the transaction at the first failure, and at the last.
+    pub(crate) first_writes: usize,
+    pub(crate) writes: usize,
+}
+
+/// Why a statement has failed, as far as sending it differently could help.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum FailureCause {
+    /// A row lacks its parent, and it is the shell that enforces foreign keys.
+    MissingParent,
+    /// The request or the transaction is too large, or takes too long.
+    Limit,
+    #[default]
+    Other,
+}
+
+impl Enclosure {
+    pub(crate) fn new(cause: EnclosureCause, start: Place) -> Self {
+        let is_optional = matches!(cause, EnclosureCause::Planned(Reason::Reload(_)));
+        Self {
+            cause,
+            start,
+            savepoints: Savepoints::default(),
+            postponement: None,
+            items: is_optional.then(Vec::new),
+            waited: Duration::ZERO,
+        }
+    }
 }
 
 /// The state of a transaction that runs on the server.
@@ -96,6 +221,28 @@ impl Live {
 }
 
 impl ShellState {
+    /// Whether a transaction is open that the user or the script has begun.
+    pub(crate) fn is_in_own_transaction(&self) -> bool {
+        self.transaction.is_some()
+            && self.enclosure.as_ref().is_none_or(|open| open.savepoints.is_open())
+    }
+
+    /// The position in [`Self::carryover`] from which temporary objects and counters still exist.
+    pub(crate) fn transaction_start(&self) -> usize {
+        self.transaction.as_ref().map_or(self.carryover.position(), |open| open.start)
+    }
+
+    /// Takes note of the end of a transaction, if that has ended.
+    pub(crate) fn settle(&mut self) {
+        if self.transaction.is_some() {
+            return;
+        }
+        self.pragmas.append(&mut self.later_pragmas);
+        if self.carryover.is_in_transaction() {
+            self.carryover.add("ROLLBACK");
+        }
+    }
+
     /// The open transaction's state on the server, unless its statements are queued.
     pub(crate) fn live(&self) -> Option<&Live> {
         self.transaction.as_ref()?.live.as_ref()

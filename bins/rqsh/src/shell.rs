@@ -1,6 +1,6 @@
 //! The state of a running shell, in parts with one job each.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, sync::Arc};
 
 use rq_api::params::{Level, Params};
 use rq_client::Client;
@@ -16,7 +16,8 @@ use crate::{
     options::{Options, Timer},
     output::{mode::Style, present::SavedResult, target::Target},
     schema::SharedSchema,
-    session::ShellState,
+    script::Place,
+    session::{FailureCause, ScriptPlan, ShellState},
 };
 
 /// A function that runs a line containing a dot command.
@@ -74,6 +75,8 @@ pub(crate) struct LastStatement {
     pub(crate) result: Option<SavedResult>,
     /// The numbers of rows returned and affected, such as "3 rows".
     pub(crate) counts: Option<String>,
+    /// Why the statement has failed, if it has.
+    pub(crate) failure_cause: FailureCause,
     /// Text from the external editor that is not in the history yet.
     pub(crate) edited: Option<String>,
 }
@@ -85,12 +88,43 @@ pub(crate) struct ScriptStack {
     pub(crate) depth: usize,
     /// The depth of the script that the user has just written with `.edit`, or 0.
     pub(crate) edited_depth: usize,
+    /// The name of the innermost script; empty if it is on the command line.
+    pub(crate) name: Arc<str>,
     /// The line on which the running statement starts.
     pub(crate) line: usize,
     /// The directory of the innermost script.
     pub(crate) directory: Option<PathBuf>,
     /// Set by `.exit`, which ends all scripts and the shell.
     pub(crate) exit_code: Option<u8>,
+    /// The plan for the next steps.
+    pub(crate) plan: ScriptPlan,
+    /// The place of each statement of the open transaction, unless it was typed.
+    pub(crate) places: Vec<Option<Place>>,
+    /// The place of the statement that has just failed, if that is an earlier one than the running item.
+    pub(crate) failed_at: Option<Place>,
+    /// Whether a transaction that the shell had begun has failed, which ends all scripts.
+    pub(crate) is_abandoned: bool,
+}
+
+impl ScriptStack {
+    /// The place of the running item.
+    pub(crate) fn place(&self) -> Place {
+        Place { script: Arc::clone(&self.name), line: self.line }
+    }
+
+    /// Records that the statement with this index in the open transaction has failed.
+    pub(crate) fn blame(&mut self, index: usize) {
+        self.failed_at = self.places.get(index).cloned().flatten();
+        self.line = self.failed_at.as_ref().map_or(self.line, |place| place.line);
+    }
+
+    /// Adds [`Self::failed_at`] to a failure.
+    pub(crate) fn locate(&mut self, failure: Failure) -> Failure {
+        match self.failed_at.take() {
+            Some(place) => Failure { message: place.before(failure.message), ..failure },
+            None => failure,
+        }
+    }
 }
 
 impl Shell {
@@ -118,9 +152,14 @@ impl Shell {
             scripts: ScriptStack {
                 depth: 0,
                 edited_depth: 0,
+                name: Arc::default(),
                 line: 1,
                 directory: None,
                 exit_code: None,
+                plan: ScriptPlan::default(),
+                places: Vec::new(),
+                failed_at: None,
+                is_abandoned: false,
             },
             run_command,
         })
@@ -144,6 +183,11 @@ impl Shell {
     /// Whether the user has typed the running statement, at the prompt or in the editor.
     pub(crate) fn is_typed(&self) -> bool {
         self.invocation.is_interactive && self.scripts.depth <= self.scripts.edited_depth
+    }
+
+    /// Whether the user can fix a transaction that has failed, so that it must stay open.
+    pub(crate) fn can_resume(&self) -> bool {
+        self.invocation.is_interactive && self.session.enclosure.is_none()
     }
 
     /// Returns the query parameters for a request at a read level.

@@ -1,10 +1,10 @@
 //! Classifies statements by their keywords, so that the shell can choose the endpoint and ask for confirmation.
 
-use std::borrow::Cow;
-
+use rq_command::foreign_keys::ends_with_request;
 use rq_sql::{
-    classify::{Kind, first_keyword, kind, mentions},
+    classify::{Kind, first_keyword, kind, mentions, pragma_assignment},
     schema::AlterColumn,
+    script::{Savepoints, Transition},
     token::{Token, TokenKind, tokens},
 };
 
@@ -49,30 +49,13 @@ pub(crate) fn prints_rows(sql: &str) -> bool {
     may_return_rows(sql) && !is_assignment()
 }
 
-/// Whether `RELEASE name` after these statements releases the savepoint that the first of them created.
-pub(crate) fn releases_first<'a>(
-    name: &str,
-    mut statements: impl Iterator<Item = &'a str>,
-) -> bool {
-    let first = match statements.next().map(kind) {
-        Some(Kind::Savepoint { name: first }) if first.eq_ignore_ascii_case(name) => first,
-        _ => return false,
-    };
-    let mut open = vec![first];
-    let depth = |open: &[Cow<'_, str>], name: &str| {
-        open.iter().rposition(|other| other.eq_ignore_ascii_case(name))
-    };
+/// Whether `release` commits the transaction that the first of these statements, a `SAVEPOINT`, has begun.
+pub(crate) fn releases_first<'a>(release: &str, statements: impl Iterator<Item = &'a str>) -> bool {
+    let mut savepoints = Savepoints::default();
     for statement in statements {
-        match kind(statement) {
-            Kind::Savepoint { name } => open.push(name),
-            Kind::Release { name } => open.truncate(depth(&open, &name).unwrap_or(usize::MAX)),
-            Kind::RollbackTo { name } => {
-                open.truncate(depth(&open, &name).map_or(usize::MAX, |depth| depth + 1));
-            }
-            _ => {}
-        }
+        savepoints.follow(&kind(statement), &mut ());
     }
-    depth(&open, name) == Some(0)
+    savepoints.follow(&kind(release), &mut ()) == Transition::Commits
 }
 
 /// Whether a statement changes tables, indexes, views or triggers.
@@ -97,46 +80,10 @@ pub(crate) fn overwrites(sql: &str) -> bool {
         && main_verb(sql).is_some_and(|verb| verb.is_word("update") || verb.is_word("delete"))
 }
 
-/// The per-connection PRAGMAs that affect later statements.
-const SETTINGS: [&str; 10] = [
-    "automatic_index",
-    "case_sensitive_like",
-    "foreign_keys",
-    "full_column_names",
-    "ignore_check_constraints",
-    "legacy_alter_table",
-    "recursive_triggers",
-    "reverse_unordered_selects",
-    "short_column_names",
-    "writable_schema",
-];
-
-/// Returns the name of the per-connection PRAGMA that a statement sets, if any.
-pub(crate) fn setting(sql: &str) -> Option<&'static str> {
-    let words: Vec<_> = tokens(sql).filter(Token::is_significant).take(6).collect();
-    let value = words.iter().position(|word| matches!(word.text, "=" | "("))?;
-    let name = words.get(value.checked_sub(1)?)?;
-    let is_pragma = words.first()?.is_word("pragma");
-    SETTINGS.into_iter().find(|setting| is_pragma && name.is_word(setting))
-}
-
-/// Returns the name of the function, such as `changes()`, with which a statement reads the effects of earlier
-/// statements in its request. DDL only mentions such functions, and is ignored.
-pub(crate) fn counter(sql: &str) -> Option<&'static str> {
-    if changes_schema(sql) {
-        return None;
-    }
-    // The two tokens before this one.
-    let mut before = [None, None];
-    tokens(sql).filter(Token::is_significant).find_map(|token| {
-        let [name, open] = before;
-        before = [open, Some(token)];
-        let (name, open): (Token<'_>, Token<'_>) = (name?, open?);
-        let is_call = open.text == "(" && token.text == ")";
-        ["last_insert_rowid", "changes", "total_changes"]
-            .into_iter()
-            .find(|counter| is_call && name.is_word(counter))
-    })
+/// Returns the lowercase name of the per-connection PRAGMA that a statement sets, if any.
+pub(crate) fn setting(sql: &str) -> Option<String> {
+    let (name, _) = pragma_assignment(sql)?;
+    ends_with_request(&name).then(|| name.to_ascii_lowercase())
 }
 
 /// Whether the statement can be prefixed with EXPLAIN.
@@ -253,7 +200,7 @@ mod tests {
             ("SAVEPOINT a; SAVEPOINT b; SAVEPOINT a; ROLLBACK TO b", true),
             ("SAVEPOINT b; SAVEPOINT a", false),
         ] {
-            assert_eq!(releases_first("a", script.split("; ")), expected, "{script}");
+            assert_eq!(releases_first("RELEASE a", script.split("; ")), expected, "{script}");
         }
     }
 
@@ -282,11 +229,12 @@ mod tests {
             ("PRAGMA foreign_keys = ON", Some("foreign_keys")),
             ("pragma main.recursive_triggers(1);", Some("recursive_triggers")),
             ("PRAGMA case_sensitive_like=ON", Some("case_sensitive_like")),
+            ("PRAGMA \"Legacy_Alter_Table\" = 'on'", Some("legacy_alter_table")),
             ("PRAGMA foreign_keys", None),
             ("PRAGMA user_version = 3", None),
             ("SELECT foreign_keys = 1", None),
         ] {
-            assert_eq!(setting(sql), expected, "{sql}");
+            assert_eq!(setting(sql).as_deref(), expected, "{sql}");
         }
     }
 

@@ -2,7 +2,11 @@
 
 use std::io::Write as _;
 
-use rq_sql::classify::{Kind, begins_with, kind};
+use rq_client::Statement;
+use rq_sql::{
+    classify::{Kind, begins_with, kind},
+    script::{Need, counter},
+};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::say,
@@ -12,9 +16,14 @@ use crate::{
     order::Dependence,
     parameters,
     server::Server,
+    session::Transaction,
     shell::Shell,
     sql::{self, StatementEffect},
+    transaction::{ALREADY_OPEN, NOT_OPEN},
 };
+
+/// The only setting that ends with a transaction.
+const DEFERRAL: &str = "defer_foreign_keys";
 
 impl Shell {
     /// Runs a statement, or queues it until COMMIT.
@@ -22,6 +31,44 @@ impl Shell {
     /// # Errors
     /// The statement failed, or no node accepted it.
     pub(crate) fn run_statement(&mut self, text: &str) -> Result<(), Failure> {
+        let setting = sql::setting(text);
+        // As in SQLite, this does nothing within a transaction. That of `--transaction` is not the script's own.
+        let is_ignored = setting.as_deref() == Some("foreign_keys")
+            && self.session.is_in_own_transaction()
+            && !self.session.is_one_transaction;
+        if is_ignored {
+            if self.is_typed() {
+                self.say("PRAGMA foreign_keys has no effect within a transaction");
+            }
+            return Ok(());
+        }
+
+        let start = self.session.transaction_start();
+        if !self.session.carryover.drops_temporary_before(text, start) {
+            self.dispatch_statement(text)?;
+        }
+        self.session.carryover.add(text);
+
+        // This setting ends with the next transaction, and all others outlast theirs.
+        match (setting, &self.session.transaction) {
+            (None, None) => drop(self.session.pragmas.remove(DEFERRAL)),
+            (Some(name), Some(_)) if name != DEFERRAL => {
+                drop(self.session.later_pragmas.insert(name, Statement::new(text)))
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn dispatch_statement(&mut self, text: &str) -> Result<(), Failure> {
+        if let Some(enclosure) = &mut self.session.enclosure {
+            let Some(texts) = enclosure.savepoints.enclose(text) else {
+                let message = if kind(text) == Kind::Begin { ALREADY_OPEN } else { NOT_OPEN };
+                return Err(Failure::new(Exit::Sql, message));
+            };
+            return texts.into_iter().try_for_each(|text| self.run_or_queue(text));
+        }
+
         match kind(text) {
             Kind::Empty => return Ok(()),
             Kind::Begin | Kind::Commit | Kind::Rollback if self.session.is_one_transaction => {
@@ -37,7 +84,7 @@ impl Shell {
             }
             Kind::Commit => return self.commit(),
             Kind::Rollback => return self.roll_back(),
-            Kind::Release { name } if self.is_outermost(&name) => return self.commit(),
+            Kind::Release { .. } if self.is_outermost(text) => return self.commit(),
             Kind::Savepoint { .. } if self.session.transaction.is_none() => {
                 self.expect_savepoints()?;
                 self.begin(false)?;
@@ -59,12 +106,44 @@ impl Shell {
         done
     }
 
-    /// Whether `name` is the savepoint that began the open transaction.
-    fn is_outermost(&self, name: &str) -> bool {
+    /// Whether a `RELEASE` names the savepoint that began the open transaction.
+    fn is_outermost(&self, release: &str) -> bool {
         let open = self.session.transaction.as_ref().filter(|open| open.is_savepoint);
         open.is_some_and(|open| {
-            sql::releases_first(name, open.statements.iter().map(|it| &*it.sql))
+            sql::releases_first(release, open.statements.iter().map(|it| &*it.sql))
         })
+    }
+
+    /// Refuses a statement that needs a temporary object or a counter of an earlier transaction. It would use a
+    /// permanent table of the same name, or 0.
+    ///
+    /// # Errors
+    /// The statement needs such a thing.
+    pub(crate) fn expect_nothing_lost(&self, text: &str) -> Result<(), Failure> {
+        let start = self.session.transaction_start();
+        let lost = self.session.carryover.need_of(text).filter(|(origin, _)| *origin < start);
+        let is_first =
+            self.session.transaction.as_ref().is_none_or(|open| open.statements.is_empty());
+        let lost = lost
+            .map(|(_, need)| need)
+            .or_else(|| is_first.then(|| counter(text).map(Need::Counter))?);
+        let message = match lost {
+            None => return Ok(()),
+            Some(Need::Counter(_)) if self.invocation.is_rqlite => return Ok(()),
+            Some(Need::Counter(counter)) => format!(
+                "{counter}() would be 0, because it only sees the current request: put BEGIN before the write \
+                 and COMMIT after this statement, or use RETURNING"
+            ),
+            Some(Need::Object(name)) => format!(
+                "the temporary object {name} has ended with its transaction: put that COMMIT after this statement. \
+                 For a permanent object, write main.{name}, or drop the temporary one first"
+            ),
+            Some(Need::Trigger(name)) => format!(
+                "the temporary trigger {name} has ended with its transaction: put that COMMIT after this statement, \
+                 or run DROP TRIGGER {name} first"
+            ),
+        };
+        Err(Failure::new(Exit::Usage, message))
     }
 
     /// Rejects savepoints on rqlite, whose transactions may skip a statement that fails.
@@ -90,18 +169,7 @@ impl Shell {
             }
             _ => {}
         }
-        let is_first =
-            self.session.transaction.as_ref().is_none_or(|open| open.statements.is_empty());
-        if is_first
-            && !self.invocation.is_rqlite
-            && let Some(counter) = sql::counter(text)
-        {
-            let message = format!(
-                "{counter}() would be 0, because it only sees the current request: put BEGIN before the write \
-                 and COMMIT after this statement, or use RETURNING"
-            );
-            return Err(Failure::new(Exit::Usage, message));
-        }
+        self.expect_nothing_lost(text)?;
         let statement = parameters::bind(text, &self.session.parameters)?;
         self.confirm_statement(&statement)?;
         if self.target.has_once() && sql::prints_rows(text) {
@@ -137,6 +205,16 @@ impl Shell {
         if is_live {
             return self.run_live(statement);
         }
-        self.run_immediately(statement, self.options.level)
+        match self.run_immediately(statement, self.options.level) {
+            Err(failure) if self.may_postpone() => {
+                let statements = vec![parameters::bind(text, &self.session.parameters)?];
+                let start = self.session.carryover.position();
+                self.session.transaction =
+                    Some(Transaction { statements, start, ..Transaction::default() });
+                self.postpone(failure);
+                Ok(())
+            }
+            done => done,
+        }
     }
 }

@@ -14,7 +14,7 @@ use rq_terminal::{
 use crate::{
     commit::rollback_unconfirmed,
     lookup::LOOKUP_TIMEOUT,
-    session::Transaction,
+    session::{FailureCause, Transaction},
     shell::Shell,
     sql::{self, StatementEffect},
     summary::Execution,
@@ -26,6 +26,10 @@ const LARGE: usize = 10_000;
 
 /// How many statements of a transaction are checked on entry. Longer transactions are unlikely to be typed by hand.
 const TYPED_MAX: usize = 100;
+
+/// The errors of a misplaced BEGIN, and of a misplaced COMMIT or ROLLBACK.
+pub(crate) const ALREADY_OPEN: &str = "a transaction is already open; COMMIT or ROLLBACK ends it";
+pub(crate) const NOT_OPEN: &str = "no transaction is open; BEGIN opens one";
 
 /// What to do after a COMMIT whose outcome is unknown.
 const IN_DOUBT_ADVICE: &str = "\nThe statements are still queued. Check the data first; queries now run immediately. \
@@ -43,14 +47,13 @@ impl Shell {
             ));
         }
         if self.session.transaction.is_some() {
-            return Err(transaction_error(
-                "a transaction is already open; COMMIT or ROLLBACK ends it",
-            ));
+            return Err(transaction_error(ALREADY_OPEN));
         }
         let live = if self.is_typed() { self.begin_live(is_concurrent)? } else { None };
         let is_queued = live.is_none();
+        let start = self.session.carryover.position();
         self.session.transaction =
-            Some(Transaction { live, is_concurrent, ..Transaction::default() });
+            Some(Transaction { live, is_concurrent, start, ..Transaction::default() });
         if self.invocation.is_interactive && is_queued {
             self.say(
                 "statements are now queued; COMMIT runs them atomically, ROLLBACK discards them",
@@ -78,7 +81,7 @@ impl Shell {
         let transaction = self.session.transaction.get_or_insert_default();
         transaction.statements.push(statement);
         let number = transaction.statements.len();
-        if self.invocation.is_interactive {
+        if self.can_resume() {
             let remark = if reads {
                 "; its rows are printed at COMMIT, .at LEVEL SQL runs a query now"
             } else {
@@ -99,7 +102,7 @@ impl Shell {
     fn check_compiles(&mut self, statement: &Statement) -> Result<(), Failure> {
         let collected =
             self.session.transaction.as_ref().map_or(&[][..], |open| open.statements.as_slice());
-        let is_typed = self.invocation.is_interactive && collected.len() < TYPED_MAX;
+        let is_typed = self.can_resume() && collected.len() < TYPED_MAX;
         if !is_typed || !sql::has_plan(&statement.sql) {
             return Ok(());
         }
@@ -126,6 +129,13 @@ impl Shell {
     /// The transaction failed, or its outcome is unknown.
     pub(crate) fn commit(&mut self) -> Result<(), Failure> {
         let done = self.try_commit();
+        if let Err(failure) = &done
+            && self.session.transaction.is_some()
+            && self.may_postpone()
+        {
+            self.postpone(failure.clone());
+            return Ok(());
+        }
         if !self.invocation.is_interactive {
             self.discard_transaction();
         }
@@ -138,7 +148,11 @@ impl Shell {
         self.session.transaction = None;
     }
 
-    fn try_commit(&mut self) -> Result<(), Failure> {
+    /// Commits the open transaction. If that fails, it stays open.
+    ///
+    /// # Errors
+    /// As [`Shell::commit`].
+    pub(crate) fn try_commit(&mut self) -> Result<(), Failure> {
         self.expect_not_aborted("COMMIT was not sent")?;
         if self.is_in_doubt() {
             let change = "These statements were already sent and may have been committed; this runs them again";
@@ -167,11 +181,8 @@ impl Shell {
         if self.session.live().is_some() {
             return self.commit_on_server();
         }
-        let mut transaction = self
-            .session
-            .transaction
-            .take()
-            .ok_or_else(|| transaction_error("no transaction is open; BEGIN opens one"))?;
+        let mut transaction =
+            self.session.transaction.take().ok_or_else(|| transaction_error(NOT_OPEN))?;
         if transaction.statements.is_empty() {
             return Ok(());
         }
@@ -179,13 +190,15 @@ impl Shell {
             Ok(done) => return self.report_commit(&transaction.statements, done),
             Err(failure) => failure,
         };
-        if transaction.statements.len() > LARGE {
+        if transaction.statements.len() > LARGE
+            && self.last.failure_cause != FailureCause::MissingParent
+        {
             failure.message.push_str("\nFor a script of this size, use .load FILE");
         }
-        if self.invocation.is_interactive {
-            let is_outcome_unknown = failure.exit == Exit::OutcomeUnknown;
-            transaction.is_outcome_unknown |= is_outcome_unknown;
-            self.session.transaction = Some(transaction);
+        let is_outcome_unknown = failure.exit == Exit::OutcomeUnknown;
+        transaction.is_outcome_unknown |= is_outcome_unknown;
+        self.session.transaction = Some(transaction);
+        if self.can_resume() && !self.may_postpone() {
             failure.message.push_str(if is_outcome_unknown {
                 IN_DOUBT_ADVICE
             } else {
@@ -197,7 +210,7 @@ impl Shell {
 
     fn commit_on_server(&mut self) -> Result<(), Failure> {
         let elapsed = self.commit_live().map_err(|mut failure| {
-            if self.is_in_doubt() && self.invocation.is_interactive {
+            if self.is_in_doubt() && self.can_resume() {
                 failure.message.push_str(IN_DOUBT_ADVICE);
             }
             failure
@@ -207,7 +220,7 @@ impl Shell {
         if statements.iter().any(|statement| sql::changes_schema(&statement.sql)) {
             self.refresh_schema();
         }
-        if self.invocation.is_interactive {
+        if self.can_resume() {
             let count = counted(statements.len() as u64, "statement");
             self.say(&format!("committed: {count}, {}", short(elapsed)));
         }
@@ -269,7 +282,7 @@ impl Shell {
             let message = format!("the transaction was committed, but {}", failure.message);
             return Err(Failure { message, ..failure });
         }
-        if self.invocation.is_interactive {
+        if self.can_resume() {
             let counts = affected(&done).filter(|_| (2..=TYPED_MAX).contains(&statements.len()));
             let counts =
                 counts.map(|counts| format!("; rows affected: {counts}")).unwrap_or_default();
@@ -288,8 +301,7 @@ impl Shell {
     /// No transaction is open, or one of those statements failed. The transaction ends regardless.
     pub(crate) fn roll_back(&mut self) -> Result<(), Failure> {
         let open = self.session.transaction.as_ref();
-        let open =
-            open.ok_or_else(|| transaction_error("no transaction is open; BEGIN opens one"))?;
+        let open = open.ok_or_else(|| transaction_error(NOT_OPEN))?;
         let count = counted(open.statements.len() as u64, "statement");
         let is_outcome_unknown = open.is_outcome_unknown;
         let has_queries = open.statements.iter().any(|one| sql::prints_rows(&one.sql));

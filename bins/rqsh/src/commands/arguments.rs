@@ -5,6 +5,7 @@ use rq_terminal::failure::{Exit, Failure};
 use crate::{
     catalog::{ArgumentKind, Command},
     shell::Shell,
+    words::{expand_home, path_of, split_words},
 };
 
 /// A function that runs a dot command.
@@ -82,11 +83,7 @@ impl<'a> Arguments<'a> {
     /// # Errors
     /// No path was given.
     pub(super) fn path(&self) -> Result<String, Failure> {
-        match self.words.as_slice() {
-            [] => Err(self.wrong("the file name is missing")),
-            [only] => Ok(only.clone()),
-            _ => Ok(expand_home(self.rest)),
-        }
+        path_of(self.rest).ok_or_else(|| self.wrong("the file name is missing"))
     }
 
     /// Returns the unparsed argument text; `what` names it in the error.
@@ -111,35 +108,6 @@ impl<'a> Arguments<'a> {
             Some("off" | "no" | "false" | "0") => Ok(Some(false)),
             Some(other) => Err(self.wrong(&format!("{other:?} is neither on nor off"))),
         }
-    }
-}
-
-/// Splits text into words without their quotes; `None` if a quote is not closed.
-pub(super) fn split_words(text: &str) -> Option<Vec<String>> {
-    let mut words = Vec::new();
-    let mut word: Option<String> = None;
-    let mut quote = None;
-    for c in text.chars() {
-        match quote {
-            Some(open) if c == open => quote = None,
-            Some(_) => word.get_or_insert_default().push(c),
-            None if matches!(c, '\'' | '"') => {
-                quote = Some(c);
-                word.get_or_insert_default();
-            }
-            None if c.is_whitespace() => words.extend(word.take()),
-            None => word.get_or_insert_default().push(c),
-        }
-    }
-    words.extend(word);
-    quote.is_none().then_some(words)
-}
-
-/// Expands a leading `~/` to the home directory.
-pub(crate) fn expand_home(word: &str) -> String {
-    match word.strip_prefix("~/").zip(std::env::home_dir()) {
-        Some((rest, home)) => format!("{}/{rest}", home.display()),
-        None => word.to_owned(),
     }
 }
 

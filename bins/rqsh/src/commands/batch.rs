@@ -4,11 +4,8 @@ use rq_admin::{cli::Batch, commands::batch};
 use rq_sql::token::tokens;
 use rq_terminal::failure::Failure;
 
-use super::{
-    admin::run,
-    arguments::{Arguments, split_words},
-};
-use crate::shell::Shell;
+use super::{admin::run, arguments::Arguments};
+use crate::{shell::Shell, words::split_words};
 
 /// `.batch`.
 pub(super) fn batch(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {

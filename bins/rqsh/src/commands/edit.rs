@@ -26,7 +26,7 @@ pub(super) fn edit(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     };
     text.trim().clone_into(&mut shell.last.text);
     shell.last.edited = Some(shell.last.text.clone());
-    shell.run_edited(|shell| shell.run_script("editor", text.as_bytes()))
+    shell.run_edited(|shell| shell.run_script("editor", io::Cursor::new(text)))
 }
 
 /// Opens a text in the external editor. Returns the new text, or `None` if it is unchanged.

@@ -61,6 +61,10 @@ fn run(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
         rows.likely_separator = Some(*separator);
     }
 
+    let insert = format!("INSERT INTO {}", rq_sql::quote_identifier(&table));
+    shell.expect_nothing_lost(&insert)?;
+    shell.session.carryover.add(&insert);
+
     let is_in_transaction = shell.session.transaction.is_some();
     if is_in_transaction {
         if rows.rejects.is_some() {

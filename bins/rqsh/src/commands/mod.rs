@@ -1,7 +1,7 @@
 //! The handlers of the dot commands, and their dispatcher. `catalog` defines the commands' names and help.
 
 mod admin;
-pub(crate) mod arguments;
+mod arguments;
 mod batch;
 mod cluster;
 mod compare;

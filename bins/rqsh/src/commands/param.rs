@@ -12,7 +12,7 @@ use rq_sql::{
 use rq_terminal::{failure::Failure, terminal::print};
 
 use super::arguments::{Arguments, not_applicable};
-use crate::{lookup::LOOKUP_TIMEOUT, output::present::cells, parameters, shell::Shell, sql};
+use crate::{lookup::LOOKUP_TIMEOUT, output::present::cells, parameters, shell::Shell};
 
 /// `.param`.
 pub(super) fn param(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
@@ -114,7 +114,10 @@ fn evaluate(shell: &mut Shell, expression: &str) -> Result<Result<Value, String>
         )));
     }
 
-    let counter = sql::counter(&sql);
+    let counter = rq_sql::script::counter(&sql);
+    if counter.is_none() || shell.session.transaction.is_some() {
+        shell.expect_nothing_lost(&sql)?;
+    }
     let rows = if shell.session.transaction.is_some() && (reads_tables || counter.is_some()) {
         shell.continue_on_server()?;
         shell.look_up_live(Statement::new(sql))?.rows.into_iter().map(cells).collect()

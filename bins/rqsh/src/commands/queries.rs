@@ -44,11 +44,11 @@ pub(super) fn query(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
             let text = text.map_err(|error| missing(name, &error))?;
             let given = assigned(&text, values).map_err(|reason| arguments.wrong(&reason))?;
             if given.is_empty() {
-                return shell.run_script(name, text.as_bytes());
+                return shell.run_script(name, std::io::Cursor::new(text));
             }
             let usual = shell.session.parameters.clone();
             shell.session.parameters.extend(given);
-            let done = shell.run_script(name, text.as_bytes());
+            let done = shell.run_script(name, std::io::Cursor::new(text));
             shell.session.parameters = usual;
             done
         }

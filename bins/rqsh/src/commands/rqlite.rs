@@ -5,10 +5,10 @@ use rq_client::Statement;
 use rq_terminal::{failure::Failure, terminal::print};
 
 use super::{
-    arguments::{Arguments, Handler, expand_home},
+    arguments::{Arguments, Handler},
     cluster,
 };
-use crate::{catalog::find, output::mode::Mode, shell::Shell};
+use crate::{catalog::find, output::mode::Mode, shell::Shell, words::expand_home};
 
 /// Runs the command as rqlite's shell would. Returns `None` if its behaviour is the same in both shells.
 pub(super) fn run(shell: &mut Shell, name: &str, rest: &str) -> Option<Result<(), Failure>> {

@@ -8,7 +8,7 @@ use std::{
 };
 
 use rq_client::{Parameter, Statement};
-use rq_sql::split;
+use rq_sql::{script::Carryover, split};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::print,
@@ -125,6 +125,7 @@ pub(super) fn tx(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fai
                 return Err(not_applicable(&message));
             };
             statements.remove(index);
+            shell.scripts.places.clear();
             shell.rerun()
         }
         ["save", path] => {
@@ -147,6 +148,7 @@ pub(super) fn tx(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fai
             let Some(text) = edited(&lines(&before))? else { return Ok(()) };
             shell.session.transaction.get_or_insert_default().statements =
                 rebind(shell, &before, &text)?;
+            shell.scripts.places.clear();
             shell.rerun()
         }
         _ => Err(arguments.wrong("invalid arguments")),
@@ -246,6 +248,7 @@ pub(super) fn connect(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
     }
     shell.connection.request_members();
     shell.session.pragmas.clear();
+    shell.session.carryover = Carryover::default();
     shell.session.foreign_keys.review = None;
     shell.session.last_index = None;
     *shell.schema.get() = Schema::default();

@@ -6,11 +6,12 @@ use rustyline::completion::{FilenameCompleter, Pair};
 
 use crate::{
     catalog::{self, ArgumentKind, COMMANDS, LEVELS},
-    commands::{arguments::expand_home, import, queries},
+    commands::{import, queries},
     keywords::{KEYWORDS, functions},
     output::mode::Mode,
     schema::Schema,
     scope::{self, quote_if_needed},
+    words::expand_home,
 };
 
 /// The maximum number of completions offered.

@@ -693,7 +693,7 @@ fn earlier_lines_of_a_statement_can_be_changed() {
 fn long_results_of_a_transaction_keep_their_characters() {
     let rows = vec![r#"["漢字"]"#; 2000].join(",");
     let body = format!(r#"{{"results":[{{"columns":["n"],"types":["text"],"values":[{rows}]}}]}}"#);
-    let node = Server::start(move |seen| match seen.line.starts_with("POST /db/request") {
+    let node = Server::start(move |seen| match seen.line.contains("transaction") {
         true => http_response("200 OK", &body),
         false => interactive_node(seen),
     });
