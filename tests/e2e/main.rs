@@ -224,6 +224,12 @@ mod shell;
 /// Scripts for `sqlite3` do the same in `rqsh`, or are refused.
 mod sqlite3_scripts;
 
+/// A script leaves the same data through every entrance, or fails with nothing lost.
+mod script_entrances;
+
+/// The transactions that `rqsh` adds to a script.
+mod script_transactions;
+
 /// Consecutive inserts of a script share requests, and have the effects of single ones.
 mod script_inserts;
 

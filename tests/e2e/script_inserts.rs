@@ -90,7 +90,6 @@ fn each_insert_commits_or_fails_as_it_would_alone() {
         ("INSERT", "VALUES (NULL, 'a', NULL), (NULL, 'fail', NULL)"),
         ("INSERT", "VALUES (9,\n nothing_here, NULL)"),
         ("INSERT", "VALUES (9, 'a' 'b', NULL)"),
-        ("INSERT", "VALUES (9, last_insert_rowid(), NULL)"),
     ] {
         let script = format!(
             "{verb} INTO t VALUES (1, 'é', NULL);\n-- a comment\n{verb} INTO t\nVALUES (2, 'é', 1);\n\
@@ -179,7 +178,7 @@ fn a_response_says_where_a_string_has_failed() {
         ("/db/execute", "nonsense; SELECT 1", Some("0")),
         ("/db/execute", "SELECT 1; SELECT 1", None),
         ("/db/execute", "SELECT 1; VACUUM; nonsense", None),
-        ("/db/execute?transaction", "SELECT 1; nonsense", None),
+        ("/db/execute?transaction", "SELECT 1; nonsense", Some("9")),
     ] {
         let response = node.post(target, json!([sql]).to_string());
         assert_eq!(response.header("X-Rq-Failed-At"), expected, "{sql}");

@@ -6,9 +6,10 @@
 use std::{env, fs, process::Command};
 
 use rq_tests::{
-    Node,
+    Node, Random,
     binaries::{rqctl, rqd, tests_root},
     cluster::Cluster,
+    scripts::RandomScript,
 };
 
 use crate::{
@@ -56,12 +57,19 @@ fn run() {
         {"username": "analyst", "password": "secret", "perms": ["ui", "select:customers.city"]}]"#;
     fs::write(users.path(), entries).unwrap();
     let guarded = Node::builder().flags(["-auth", users.path().to_str().unwrap()]).start();
+    let (mut random, seed) = Random::from_environment(1);
+    println!("RQ_SEED={seed}");
+    let scripts: Vec<_> = (0..40).map(|_| RandomScript::new(&mut random).to_json()).collect();
+    let scripts_file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(scripts_file.path(), serde_json::to_string(&scripts).unwrap()).unwrap();
+
     let output = Command::new("node")
         // The files share the cluster's tables.
         .args(["--test", "--test-concurrency=1", "--test-reporter=spec"])
         .current_dir(tests_root().join("external/console"))
         .env("NODE", cluster.http_addr(leader))
         .env("GUARDED", guarded.http_addr())
+        .env("SCRIPTS", scripts_file.path())
         .env("RQD", rqd())
         .env("RQCTL", rqctl())
         .output()

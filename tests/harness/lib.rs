@@ -14,6 +14,7 @@ pub mod lan;
 pub mod linearizability;
 pub mod manual;
 pub mod metadata;
+pub mod scripts;
 pub mod serializability;
 
 mod authority;
