@@ -75,7 +75,7 @@ impl From<Malformed> for DecodeError {
 /// Decodes a JSON body. Statements equal to the empty string are dropped unless they are to be kept, so the list can
 /// be empty.
 ///
-/// Skips a byte-order mark. Ignores text after the list's closing bracket, if it is valid UTF-8. A duplicate key in an
+/// Skips a byte-order mark. Only white space may follow the list. A duplicate key in an
 /// object keeps its first position and its last value.
 ///
 /// # Errors
@@ -97,6 +97,7 @@ pub fn decode(body: &[u8], options: &DecodeOptions) -> Result<Vec<Statement>, De
         }
     }
     if reader.take(b']') {
+        reader.expect_end()?;
         return Err(DecodeError::NoStatements);
     }
     let mut decoder = Decoder { options, parameters: 0 };
@@ -111,6 +112,7 @@ pub fn decode(body: &[u8], options: &DecodeOptions) -> Result<Vec<Statement>, De
         }
         if !reader.take(b',') {
             reader.expect(b']')?;
+            reader.expect_end()?;
             return Ok(statements);
         }
     }

@@ -79,6 +79,14 @@ impl<'a> Reader<'a> {
         }))
     }
 
+    /// Checks that only white space is left.
+    pub(super) fn expect_end(&mut self) -> Result<(), Malformed> {
+        match self.peek() {
+            Some(_) => Err(self.malformed("nothing after the one list of statements")),
+            None => Ok(()),
+        }
+    }
+
     /// Peeks at the kind of the next value.
     pub(super) fn start(&mut self) -> Result<Start, Malformed> {
         match self.peek() {
