@@ -6,6 +6,13 @@
 #   anything else      is executed as it is
 set -eu
 
+is_off() {
+  case $1 in
+    0 | [Ff][Aa][Ll][Ss][Ee]) ;;
+    *) return 1 ;;
+  esac
+}
+
 # Up to 0.4.0 the home directory was /, so credentials may be mounted there.
 if [ "${HOME:-}" = /rqlite/file ] && { [ -d /.aws ] || [ -d /.config ]; }; then
   export HOME=/
@@ -34,7 +41,7 @@ extensions=$extensions${CUSTOM_SQLITE_EXTENSIONS_PATH:-}
 
 data=${DATA_DIR:-/rqlite/file/data}
 # rqlite's Helm chart leaves its recovery file behind if the node has refused it. The pod would never start again.
-if [ "${RQLITE_USE_STATIC_PEERS:-}" = false ] && cmp -s /config/peers/peers.json "$data/raft/peers.json"; then
+if is_off "${RQLITE_USE_STATIC_PEERS:-}" && cmp -s /config/peers/peers.json "$data/raft/peers.json"; then
   rm "$data/raft/peers.json"
 fi
 
@@ -61,6 +68,9 @@ elif [ -z "${NODE_ID:-}" ] && [ -r "$data/node.json" ]; then
   done <"$data/node.json"
 fi
 
+fk=${ENABLE_FK:+-fk}
+if is_off "${ENABLE_FK:-}"; then fk=-fk=false; fi
+
 sleep "${START_DELAY:-0}"
 name=$(hostname -f 2>/dev/null || hostname)
 # The node listens on all addresses. Only rqd can tell whether its flags or its configuration file protect them.
@@ -72,6 +82,6 @@ exec rqd \
   -http-adv-addr "${HTTP_ADV_ADDR:-$name:4001}" \
   -raft-addr "${RAFT_ADDR:-0.0.0.0:4002}" \
   -raft-adv-addr "${RAFT_ADV_ADDR:-$name:4002}" \
-  ${ENABLE_FK:+-fk} \
+  ${fk:+"$fk"} \
   ${extensions:+-extensions-path "${extensions%,}"} \
   "$@" "$data"

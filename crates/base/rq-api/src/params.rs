@@ -1,7 +1,7 @@
 //! Parses the query string: decoding, validation, and the typed parameters.
 //!
 //! Validation is the same for every path. If a key is repeated, its first value counts; unknown keys are ignored; a
-//! flag is true when its key is present, whatever its value. `atomic`, which rqlite-js sends, means `transaction`.
+//! switch is on when its key is present, unless its value says off. `atomic`, which rqlite-js sends, means `transaction`.
 
 mod encode;
 
@@ -38,6 +38,8 @@ pub struct Params {
     pub exact: bool,
     /// BLOBs as `{"base64": "…"}`, instead of as `blob_array` or `exact` say. Older servers ignore it.
     pub tagged_blobs: bool,
+    /// With `exact`, text that is not UTF-8 as `{"text_base64": "…"}`, instead of as a BLOB. Older servers ignore it.
+    pub tagged_text: bool,
     /// Column names with the names of their tables.
     pub qualify_columns: bool,
     /// Report the index of the log entry.
@@ -137,7 +139,7 @@ pub enum BackupFormat {
 /// How a backup is compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Compression {
-    /// `compress` with any value, or none.
+    /// `compress` with any other value that is not off, or none.
     Gzip,
     /// `compress=zstd`.
     Zstd,
@@ -192,6 +194,7 @@ impl Default for Params {
             blob_array: false,
             exact: false,
             tagged_blobs: false,
+            tagged_text: false,
             qualify_columns: false,
             raft_index: false,
             noparse: false,
@@ -239,7 +242,7 @@ impl Params {
             return Ok(params);
         }
         let values = Values::decode(query)?;
-        if values.has("freshness_strict") && !values.has("freshness") {
+        if values.is_on("freshness_strict") && values.get("freshness").is_none() {
             return Err(ParamsError::FreshnessStrict);
         }
         values.duration("timeout", &mut params.timeout)?;
@@ -248,7 +251,7 @@ impl Params {
         values.duration("linearizable_timeout", &mut params.linearizable_timeout)?;
         values.integer("retries", &mut params.retries)?;
         values.integer("trailing_logs", &mut params.trailing_logs)?;
-        if let Some(text) = values.get("archived") {
+        if let Some(text) = values.get("archived").filter(|text| is_on(text)) {
             let wait_timeout = params.archived.insert(GoDuration::from_seconds(10));
             if !text.is_empty() && text != "true" {
                 values.duration("archived", wait_timeout)?;
@@ -272,30 +275,29 @@ impl Params {
     }
 
     fn set_flags(&mut self, values: &Values<'_>) {
-        self.pretty = values.has("pretty");
-        self.timings = values.has("timings");
-        // rqlite-js also sends `atomic=false`.
-        let is_atomic = values.get("atomic").is_some_and(|value| !matches!(value, "false" | "0"));
-        self.transaction = values.has("transaction") || is_atomic;
-        self.queue = values.has("queue");
-        self.wait = values.has("wait");
-        self.noleader = values.has("noleader");
-        self.redirect = values.has("redirect");
-        self.associative = values.has("associative");
-        self.blob_array = values.has("blob_array");
-        self.exact = values.has("exact");
-        self.tagged_blobs = values.has("tagged_blobs");
-        self.qualify_columns = values.has("qualify_columns");
-        self.raft_index = values.has("raft_index");
-        self.noparse = values.has("noparse");
-        self.norwrandom = values.has("norwrandom");
-        self.norwtime = values.has("norwtime");
-        self.bypass = values.has("bypass");
-        self.freshness_strict = values.has("freshness_strict");
-        self.nonvoters = values.has("nonvoters");
-        self.members = values.has("members");
-        self.sync = values.has("sync");
-        self.vacuum = values.has("vacuum");
+        self.pretty = values.is_on("pretty");
+        self.timings = values.is_on("timings");
+        self.transaction = values.is_on("transaction") || values.is_on("atomic");
+        self.queue = values.is_on("queue");
+        self.wait = values.is_on("wait");
+        self.noleader = values.is_on("noleader");
+        self.redirect = values.is_on("redirect");
+        self.associative = values.is_on("associative");
+        self.blob_array = values.is_on("blob_array");
+        self.exact = values.is_on("exact");
+        self.tagged_blobs = values.is_on("tagged_blobs");
+        self.tagged_text = values.is_on("tagged_text");
+        self.qualify_columns = values.is_on("qualify_columns");
+        self.raft_index = values.is_on("raft_index");
+        self.noparse = values.is_on("noparse");
+        self.norwrandom = values.is_on("norwrandom");
+        self.norwtime = values.is_on("norwtime");
+        self.bypass = values.is_on("bypass");
+        self.freshness_strict = values.is_on("freshness_strict");
+        self.nonvoters = values.is_on("nonvoters");
+        self.members = values.is_on("members");
+        self.sync = values.is_on("sync");
+        self.vacuum = values.is_on("vacuum");
     }
 
     fn set_choices(&mut self, values: &Values<'_>) -> Result<(), ParamsError> {
@@ -315,7 +317,7 @@ impl Params {
                 "delete" => BackupFormat::Delete,
                 unknown => return Err(ParamsError::Format(unknown.to_owned())),
             };
-        if values.has("compress") {
+        if values.is_on("compress") {
             let zstd = is("compress", "zstd");
             self.compress = Some(if zstd { Compression::Zstd } else { Compression::Gzip });
         }
@@ -342,6 +344,11 @@ impl Level {
             Self::Auto => "auto",
         }
     }
+}
+
+/// Whether a switch with this value is on. Python writes `False`, so the case does not matter.
+pub fn is_on(value: &str) -> bool {
+    value != "0" && !value.eq_ignore_ascii_case("false")
 }
 
 /// The decoded pairs of a query string, in order.
@@ -374,8 +381,8 @@ impl<'a> Values<'a> {
         found.map(|(_, _, raw)| *raw).unwrap_or_default()
     }
 
-    fn has(&self, key: &str) -> bool {
-        self.get(key).is_some()
+    fn is_on(&self, key: &str) -> bool {
+        self.get(key).is_some_and(is_on)
     }
 
     fn duration(&self, key: &'static str, value: &mut GoDuration) -> Result<(), ParamsError> {

@@ -86,6 +86,7 @@ impl Params {
             ("blob_array", self.blob_array),
             ("exact", self.exact),
             ("tagged_blobs", self.tagged_blobs),
+            ("tagged_text", self.tagged_text),
             ("qualify_columns", self.qualify_columns),
             ("raft_index", self.raft_index),
             ("noparse", self.noparse),
@@ -132,7 +133,7 @@ mod tests {
         for text in [
             "pretty&timings&transaction&queue&wait&noleader&redirect&associative&blob_array&exact",
             "qualify_columns&raft_index&noparse&norwrandom&norwtime&bypass&nonvoters&sync&vacuum&compress",
-            "tagged_blobs&members&vacuum&compress=zstd",
+            "tagged_blobs&tagged_text&members&vacuum&compress=zstd",
             "freshness_strict&freshness=0s",
             "freshness_strict&freshness=1m0s&timeout=1.5s&db_timeout=1ms&linearizable_timeout=0s",
             "retries=3&trailing_logs=-1&archived=5s&min_index=18446744073709551615",

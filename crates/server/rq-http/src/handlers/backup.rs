@@ -24,7 +24,7 @@ use crate::server::{
 
 /// Whether the request is for a dump of tables with their rowids, from the live database.
 fn is_extract(call: &HttpCall<'_>) -> bool {
-    hold::parameter(call, "extract").is_some()
+    hold::is_on(call, "extract")
 }
 
 /// Takes a backup and sends it.

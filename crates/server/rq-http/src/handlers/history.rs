@@ -128,7 +128,7 @@ fn parse_query(query: &str) -> Result<HistoryRequest, String> {
             "before" => criteria.before = Some(parse(name, &value)?),
             "after_index" => request.after = Some(parse(name, &value)?),
             "row" => request.row = Some(value),
-            "schema" => request.is_schema_only = value.is_empty() || parse(name, &value)?,
+            "schema" => request.is_schema_only = rq_api::params::is_on(&value),
             "limit" => request.limit = parse(name, &value)?,
             "rows" => rows = Some(parse(name, &value)?),
             "" | "pretty" | "timeout" => {}

@@ -1,6 +1,7 @@
 //! `/db/hold`: blocks writes, so that a backup has every write that precedes a load.
 
 use http::StatusCode;
+use rq_api::params;
 use serde_json::json;
 
 use crate::{
@@ -15,7 +16,7 @@ pub(crate) async fn hold(call: &HttpCall<'_>) -> Reply {
     };
     let reply = async {
         let (node, route) = (call.service.node()?, call.route());
-        if parameter(call, "release").is_some() {
+        if is_on(call, "release") {
             return node.release_writes(id, &route).await.map(|()| Reply::empty(StatusCode::OK));
         }
         // A string, because many JSON parsers round large numbers.
@@ -34,6 +35,11 @@ pub(crate) async fn hold(call: &HttpCall<'_>) -> Reply {
 pub(crate) fn mark(call: &HttpCall<'_>) -> Result<Option<u64>, &'static str> {
     let mark = parameter(call, "unless_changed").map(str::parse).transpose();
     mark.map_err(|_| "unless_changed must be the mark that /db/hold has returned")
+}
+
+/// Whether a switch of the query string is on.
+pub(super) fn is_on(call: &HttpCall<'_>, name: &str) -> bool {
+    parameter(call, name).is_some_and(params::is_on)
 }
 
 /// The value of a parameter of the query string, without decoding.

@@ -29,7 +29,7 @@ pub(crate) async fn remove(call: &mut HttpCall<'_>) -> Reply {
         Err(refusal) => return error::text_reply(call, &refusal, ""),
     };
     let mut parameters = call.head.uri.query().unwrap_or_default().split('&');
-    if !parameters.any(|it| matches!(it, "force" | "force=" | "force=true"))
+    if !parameters.any(|it| matches!(it, "force" | "force=" | "force=true" | "force=1"))
         && let Err(refusal) = check_quorum_without(node, &name).await
     {
         return error::text_reply(call, &refusal, "");

@@ -23,7 +23,7 @@ pub(crate) async fn stage(call: &mut HttpCall<'_>) -> Reply {
         Ok(mark) => mark,
         Err(problem) => return error::bad_request(problem),
     };
-    let [commits, releases] = ["commit", "release"].map(|flag| parameter(call, flag).is_some());
+    let [commits, releases] = ["commit", "release"].map(|flag| hold::is_on(call, flag));
     let token = parameter(call, "token").map(StagedLoad::parse);
     let route = call.route();
     let result = match (token, commits, releases) {
