@@ -130,6 +130,7 @@ impl Shell {
             saved,
             is_truncated,
             has_replacements,
+            has_encoded_text,
             ambiguous,
             error,
             rows,
@@ -146,12 +147,15 @@ impl Shell {
         }
         let error = error.or(self.target.release(!is_refused).err());
         let finished = self.target.finish();
-        warn_of_ambiguity(has_replacements, ambiguous);
+        warn_of_ambiguity(has_replacements, has_encoded_text, ambiguous);
         // A node refuses a whole request with this exit code if that has too many bytes or statements.
         if response.as_ref().is_err_and(|failure| failure.exit == Exit::Failed) {
             self.last.failure_cause = FailureCause::Limit;
         }
-        let mut response = response.map_err(|failure| self.with_read_advice(failure))?;
+        let mut response = response.map_err(|failure| {
+            let explained = self.compile_error(&failure, call.statements, &ended);
+            explained.unwrap_or_else(|| self.with_read_advice(failure))
+        })?;
         response.elapsed = response.elapsed.saturating_sub(paged);
         self.session.last_index = response.tail.raft_index.or(self.session.last_index);
         take_pragma_results(&settings, &mut ended)
@@ -177,6 +181,24 @@ impl Shell {
             output_failure,
             stopped_after: Some(rows).filter(|rows| *rows > 0),
         })
+    }
+
+    /// Explains the failure of a restricted user's request, which a node refuses as a whole if it
+    /// cannot compile one of its statements. The node repeats the error in each result.
+    fn compile_error(
+        &mut self,
+        failure: &Failure,
+        statements: &[Statement],
+        ended: &[StatementOutcome],
+    ) -> Option<Failure> {
+        let ResultEnd::Error { message, .. } = &ended.last()?.end else { return None };
+        if failure.exit != Exit::Sql || !failure.message.ends_with(message.as_str()) {
+            return None;
+        }
+        let mut candidates =
+            statements.iter().filter(|it| !crate::diagnostic::places(&it.sql, message).is_empty());
+        let statement = candidates.next().filter(|_| candidates.next().is_none())?;
+        Some(self.statement_error(&statement.sql, message, Some(Code::SqlError.name())))
     }
 
     /// In interactive mode, adds advice on how to read while the cluster is not ready.
@@ -228,10 +250,15 @@ fn abandoned(failure: &Failure, effect: Effect) -> Failure {
 }
 
 /// Warns about values that the output does not represent exactly.
-fn warn_of_ambiguity(has_replacements: bool, blob_column: Option<String>) {
+fn warn_of_ambiguity(has_replacements: bool, has_encoded_text: bool, blob_column: Option<String>) {
     if has_replacements {
         warn(
             "\u{fffd} may represent bytes that are not valid UTF-8, such as a BLOB in an untyped column; hex() shows them",
+        );
+    }
+    if has_encoded_text {
+        warn(
+            "some text is not valid UTF-8, so its bytes are written in hexadecimal or base64; an import restores them",
         );
     }
     if let Some(column) = blob_column {

@@ -102,6 +102,8 @@ pub(crate) struct ScriptStack {
     pub(crate) places: Vec<Option<Place>>,
     /// The place of the statement that has just failed, if that is an earlier one than the running item.
     pub(crate) failed_at: Option<Place>,
+    /// The place of the statement that has begun the script's own transaction, while that is open.
+    pub(crate) last_begin: Option<Place>,
     /// Whether a transaction that the shell had begun has failed, which ends all scripts.
     pub(crate) is_abandoned: bool,
 }
@@ -116,6 +118,15 @@ impl ScriptStack {
     pub(crate) fn blame(&mut self, index: usize) {
         self.failed_at = self.places.get(index).cloned().flatten();
         self.line = self.failed_at.as_ref().map_or(self.line, |place| place.line);
+    }
+
+    /// The message for a transaction that is still open at the end of the input.
+    pub(crate) fn missing_commit(&self) -> String {
+        let message = "the last BEGIN has no COMMIT".to_owned();
+        match self.last_begin.as_ref().filter(|place| !place.script.is_empty()) {
+            Some(place) => place.before(message),
+            None => message,
+        }
     }
 
     /// Adds [`Self::failed_at`] to a failure.
@@ -159,6 +170,7 @@ impl Shell {
                 plan: ScriptPlan::default(),
                 places: Vec::new(),
                 failed_at: None,
+                last_begin: None,
                 is_abandoned: false,
             },
             run_command,
@@ -199,6 +211,7 @@ impl Shell {
             raft_index: true,
             exact: true,
             tagged_blobs: true,
+            tagged_text: true,
             freshness: freshness.map_or_else(Default::default, Into::into),
             freshness_strict: freshness.is_some() && self.options.is_strict,
             ..Params::default()

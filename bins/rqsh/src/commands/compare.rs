@@ -132,7 +132,8 @@ async fn query_member(
 }
 
 async fn ask(client: &Client, level: Level, statement: &Statement) -> Result<Rows, Failure> {
-    let params = Params { level, exact: true, tagged_blobs: true, ..Params::default() };
+    let params =
+        Params { level, exact: true, tagged_blobs: true, tagged_text: true, ..Params::default() };
     let received = client.query(std::slice::from_ref(statement), &params).await?;
     Ok(Rows::of(&first_rows(received)?))
 }

@@ -120,6 +120,15 @@ fn evaluate(shell: &mut Shell, expression: &str) -> Result<Result<Value, String>
     }
     let rows = if shell.session.transaction.is_some() && (reads_tables || counter.is_some()) {
         shell.continue_on_server()?;
+        if counter == Some("last_insert_rowid") {
+            let is_unset = Statement::new("SELECT 1 WHERE last_insert_rowid() = 0");
+            if !shell.look_up_live(is_unset)?.rows.is_empty() {
+                return Err(not_applicable(
+                    "last_insert_rowid() would be 0, because no insert of this transaction has set it; \
+                     put BEGIN before the insert that does",
+                ));
+            }
+        }
         shell.look_up_live(Statement::new(sql))?.rows.into_iter().map(cells).collect()
     } else if let Some(counter) = counter {
         return Err(not_applicable(&format!(
@@ -134,6 +143,7 @@ fn evaluate(shell: &mut Shell, expression: &str) -> Result<Result<Value, String>
         [Cell::Integer(integer)] => Ok(Value::Integer(*integer)),
         [Cell::Real(real)] => Ok(Value::Real(*real)),
         [Cell::Text(text)] => Ok(Value::text(text.as_str())),
+        [Cell::InvalidText(text)] => Ok(Value::Text(text.clone())),
         [Cell::Blob(blob)] => Ok(Value::Blob(blob.clone())),
         _ => Err("it has several values".to_owned()),
     })

@@ -61,6 +61,7 @@ fn as_json(shell: &mut Shell, sql: &str, value: &str) -> Option<Result<(), Failu
 fn text(cell: &Cell) -> String {
     match cell {
         Cell::Text(text) => text.clone(),
+        Cell::InvalidText(text) => String::from_utf8_lossy(text).into_owned(),
         Cell::Integer(integer) => integer.to_string(),
         Cell::Null | Cell::Bool(_) | Cell::Real(_) | Cell::Blob(_) => String::new(),
     }

@@ -62,6 +62,8 @@ pub(crate) struct Presenter<'a> {
     pub(crate) is_truncated: bool,
     /// Whether a text contains replacement characters for invalid UTF-8.
     pub(crate) has_replacements: bool,
+    /// Whether text that is not UTF-8 was encoded, in a format whose reader may not expect that.
+    pub(crate) has_encoded_text: bool,
     /// A column whose BLOBs are indistinguishable from text in NDJSON.
     pub(crate) ambiguous: Option<String>,
     /// The write error that stopped the output.
@@ -86,6 +88,7 @@ impl<'a> Presenter<'a> {
             saved: SavedResult::default(),
             is_truncated: false,
             has_replacements: false,
+            has_encoded_text: false,
             ambiguous: None,
             error: None,
         }
@@ -113,6 +116,23 @@ impl<'a> Presenter<'a> {
         self.end(ResultEnd::Rows, Some(elapsed))
     }
 
+    /// Makes text that is not UTF-8 readable for a person at a terminal. All other output keeps its bytes.
+    fn prepare_invalid_text(&mut self, row: &mut [Cell]) {
+        let mode = self.style.mode;
+        for cell in row {
+            let Cell::InvalidText(text) = cell else { continue };
+            let is_for_reading = mode.is_tabular() || matches!(mode, Mode::Line | Mode::List);
+            if is_for_reading && self.target.viewport().is_some() {
+                *cell = Cell::Text(String::from_utf8_lossy(text).into_owned());
+                self.has_replacements = true;
+            } else if !self.style.is_exact
+                && !matches!(mode, Mode::Insert | Mode::Quote | Mode::Off)
+            {
+                self.has_encoded_text = true;
+            }
+        }
+    }
+
     fn written(&mut self, written: io::Result<()>) -> ControlFlow<()> {
         match written {
             Ok(()) => ControlFlow::Continue(()),
@@ -130,7 +150,8 @@ pub(crate) fn cells(row: Vec<Value>) -> Vec<Cell> {
         Value::Null => Cell::Null,
         Value::Integer(integer) => Cell::Integer(integer),
         Value::Real(real) => Cell::Real(real),
-        Value::Text(text) => Cell::Text(String::from_utf8_lossy(&text).into_owned()),
+        Value::Text(text) => String::from_utf8(text)
+            .map_or_else(|error| Cell::InvalidText(error.into_bytes()), Cell::Text),
         Value::Blob(blob) => Cell::Blob(blob),
     };
     row.into_iter().map(cell).collect()
@@ -140,7 +161,7 @@ pub(crate) fn cells(row: Vec<Value>) -> Vec<Cell> {
 fn length(cell: &Cell) -> usize {
     match cell {
         Cell::Text(text) => text.len(),
-        Cell::Blob(blob) => blob.len(),
+        Cell::Blob(bytes) | Cell::InvalidText(bytes) => bytes.len(),
         Cell::Null | Cell::Bool(_) | Cell::Integer(_) | Cell::Real(_) => 0,
     }
 }
@@ -160,7 +181,7 @@ impl Receiver for Presenter<'_> {
         self.written(begun)
     }
 
-    fn row(&mut self, row: Vec<Cell>) -> ControlFlow<()> {
+    fn row(&mut self, mut row: Vec<Cell>) -> ControlFlow<()> {
         self.rows += 1;
         self.has_replacements |=
             row.iter().any(|cell| matches!(cell, Cell::Text(text) if text.contains('\u{fffd}')));
@@ -183,6 +204,7 @@ impl Receiver for Presenter<'_> {
             self.is_truncated = true;
             return ControlFlow::Continue(());
         }
+        self.prepare_invalid_text(&mut row);
         let Some(current) = &mut self.current else { return ControlFlow::Continue(()) };
         let written = current.row(self.target, row);
         self.written(written)

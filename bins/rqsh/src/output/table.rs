@@ -336,7 +336,7 @@ impl Layout for Table {
         }
         let bytes = |cell: &Cell| match cell {
             Cell::Text(text) => text.len(),
-            Cell::Blob(blob) => blob.len() * 2,
+            Cell::Blob(bytes) | Cell::InvalidText(bytes) => bytes.len() * 2,
             _ => 8,
         };
         self.held_bytes += row.iter().map(bytes).sum::<usize>();

@@ -98,7 +98,7 @@ impl Text {
         let is_quoted = has_sign
             || chosen.is_some_and(|separator| text.contains(separator))
             || text == null
-            || matches!(cell, Cell::Text(_)) && looks_like_blob(&text)
+            || matches!(cell, Cell::Text(_)) && looks_like_bytes(&text)
             || text.starts_with(char::is_whitespace)
             || text.ends_with(char::is_whitespace);
         if is_quoted {
@@ -115,7 +115,7 @@ impl Text {
         match cell {
             Cell::Null => line.extend_from_slice(self.null("\\N").as_bytes()),
             // TSV has no quotes; an escaped apostrophe marks the value as text.
-            Cell::Text(text) if looks_like_blob(text) => {
+            Cell::Text(text) if looks_like_bytes(text) => {
                 line.extend_from_slice(escape_tsv(text).replacen('\'', "\\'", 1).as_bytes());
             }
             Cell::Text(text) => line.extend_from_slice(escape_tsv(&self.defused(text)).as_bytes()),
@@ -272,10 +272,11 @@ fn keys(columns: &[Column]) -> Vec<String> {
     keys
 }
 
-/// Whether a text could be mistaken for a BLOB, which these formats write as `x'00ff'`.
-fn looks_like_blob(text: &str) -> bool {
+/// Whether a text could be mistaken for a BLOB, which these formats write as `x'00ff'`, or for text that is not UTF-8.
+fn looks_like_bytes(text: &str) -> bool {
     let digits = text.strip_prefix("x'").and_then(|rest| rest.strip_suffix('\''));
     digits.is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))
+        || exact::invalid_text(text).is_some()
 }
 
 fn escape_tsv(text: &str) -> String {

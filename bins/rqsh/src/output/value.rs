@@ -68,6 +68,7 @@ pub(crate) fn push_plain(line: &mut Vec<u8>, cell: &Cell) {
         Cell::Real(real) if real.is_infinite() => write!(line, "{}e999", 9_f64.copysign(*real)),
         Cell::Real(real) => write!(line, "{real:?}"),
         Cell::Text(text) => line.write_all(text.as_bytes()),
+        Cell::InvalidText(text) => line.write_all(readable(ValueRef::Text(text)).as_bytes()),
         Cell::Blob(blob) => line.write_all(readable(ValueRef::Blob(blob)).as_bytes()),
     };
     written.expect("writing to a Vec cannot fail");
@@ -81,6 +82,7 @@ pub(crate) fn literal(cell: &Cell) -> String {
         Cell::Integer(integer) => readable(ValueRef::Integer(*integer)),
         Cell::Real(real) => readable(ValueRef::Real(*real)),
         Cell::Text(text) => readable(ValueRef::Text(text.as_bytes())),
+        Cell::InvalidText(text) => readable(ValueRef::Text(text)),
         Cell::Blob(blob) => readable(ValueRef::Blob(blob)),
     }
 }
@@ -90,6 +92,10 @@ pub(crate) fn push_json(line: &mut Vec<u8>, cell: &Cell) {
     let text: Cow<'_, str> = match cell {
         Cell::Text(text) => text.into(),
         Cell::Blob(blob) => STANDARD.encode(blob).into(),
+        Cell::InvalidText(text) => {
+            let object = serde_json::json!({ "$base64": true, "encoded": STANDARD.encode(text), "text": true });
+            return serde_json::to_writer(line, &object).expect("writing to a Vec cannot fail");
+        }
         Cell::Null => return line.extend_from_slice(b"null"),
         other => return push_plain(line, other),
     };

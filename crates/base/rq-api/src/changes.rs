@@ -118,6 +118,9 @@ fn write_row(out: &mut Vec<u8>, order: &[(usize, &String)], values: &[Value], fo
             Value::Integer(integer) => write_integer(out, *integer),
             Value::Real(real) if form == Values::Exact => write_exact_real(out, *real),
             Value::Blob(blob) if form == Values::Exact => write_byte_array(out, blob),
+            Value::Text(text) if form == Values::Exact && str::from_utf8(text).is_err() => {
+                write_byte_array(out, text);
+            }
             Value::Real(real) if real.is_infinite() => {
                 let text: &[u8] = if *real > 0.0 { b"\"Infinity\"" } else { b"\"-Infinity\"" };
                 out.extend_from_slice(text);

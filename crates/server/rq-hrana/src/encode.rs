@@ -156,12 +156,20 @@ impl Json {
                     self.raw(r#"{"type":"integer","value":""#).put(&integer).raw("\"")
                 }
                 ValueRef::Real(_) => self.raw(r#"{"type":"float","value":"#).plain(value),
-                ValueRef::Text(_) => self.raw(r#"{"type":"text","value":"#).plain(value),
+                ValueRef::Text(text) => self.raw(r#"{"type":"text","value":"#).text(text),
                 ValueRef::Blob(blob) => self.raw(r#"{"type":"blob","base64":"#).base64(blob),
             };
             self.raw("}");
         }
         self.raw("]")
+    }
+
+    /// Writes the value of a text. If it is not UTF-8, its bytes follow under a key that only our own clients read.
+    fn text(&mut self, text: &[u8]) -> &mut Self {
+        match str::from_utf8(text) {
+            Ok(text) => self.put(&text),
+            Err(_) => self.plain(ValueRef::Text(text)).raw(r#","text_base64":"#).base64(text),
+        }
     }
 
     /// Writes a value as plain JSON.

@@ -200,6 +200,8 @@ impl Inserts {
 /// The type of a value that cannot be sent as it is.
 fn cast(value: &Value) -> Option<&'static str> {
     match value {
+        // JSON has only Unicode.
+        Value::Text(text) if str::from_utf8(text).is_err() => Some("TEXT"),
         // The server would mistake a string that starts like this for a BLOB literal.
         Value::Text(text) if text.contains(&b'\'') => {
             let text = String::from_utf8_lossy(text);

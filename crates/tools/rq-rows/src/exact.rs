@@ -5,6 +5,8 @@
 //! either all column names or only those that need it, so the first line identifies the dialect: it starts with a
 //! byte-order mark, quotes its first name and no other needlessly, and ends with a line feed.
 //!
+//! Text that is not UTF-8 is bare too; see [`invalid_text`].
+//!
 //! Exact JSON is ordinary JSON whose strings mean nothing but text. [`OBJECT_START`] identifies it.
 
 use std::borrow::Cow;
@@ -50,6 +52,12 @@ pub fn number(text: &str) -> Option<Value> {
         return text.parse().ok().map(Value::Integer);
     }
     text.parse().ok().filter(|real: &f64| real.is_finite() || unsigned == "9e999").map(Value::Real)
+}
+
+/// Parses the notation for text that is not UTF-8, such as `CAST(x'4dfc' AS TEXT)`.
+pub fn invalid_text(text: &str) -> Option<Vec<u8>> {
+    let digits = text.strip_prefix("CAST(x'")?.strip_suffix("' AS TEXT)")?;
+    rq_sql::literal::decode_hex(digits).filter(|bytes| str::from_utf8(bytes).is_err())
 }
 
 /// Whether a string starts with an apostrophe that escapes a formula.

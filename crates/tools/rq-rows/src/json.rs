@@ -103,19 +103,24 @@ fn value(raw: &str) -> Result<Value, String> {
         Some(b'n') => Ok(Value::Null),
         Some(b't') => Ok(Value::Integer(1)),
         Some(b'f') => Ok(Value::Integer(0)),
-        Some(b'{' | b'[') => Ok(blob(raw).map_or_else(|| Value::text(raw), Value::Blob)),
+        Some(b'{' | b'[') => Ok(bytes(raw).unwrap_or_else(|| Value::text(raw))),
         _ => exact::number(raw).ok_or_else(|| {
             format!("{raw} is too large for a SQLite number; put it in quotes to store it as text")
         }),
     }
 }
 
-/// Decodes a BLOB in Datasette's notation, `{"$base64": true, "encoded": "AP8="}`.
-fn blob(raw: &str) -> Option<Vec<u8>> {
+/// Decodes a BLOB in Datasette's notation, `{"$base64": true, "encoded": "AP8="}`. With `"text": true`, it is text that is
+/// not UTF-8.
+fn bytes(raw: &str) -> Option<Value> {
     if !raw.contains("\"$base64\"") {
         return None;
     }
     let object: serde_json::Map<_, _> = serde_json::from_str(raw).ok()?;
-    let is_blob = object.len() == 2 && *object.get("$base64")? == true;
-    STANDARD.decode(object.get("encoded").filter(|_| is_blob)?.as_str()?).ok()
+    let is_text = object.get("text").is_some_and(|text| *text == true);
+    if object.len() != 2 + usize::from(is_text) || *object.get("$base64")? != true {
+        return None;
+    }
+    let bytes = STANDARD.decode(object.get("encoded")?.as_str()?).ok()?;
+    Some(if is_text { Value::Text(bytes) } else { Value::Blob(bytes) })
 }

@@ -53,7 +53,7 @@ impl Field<'_> {
         match &*self.text {
             text if self.is_quoted => Some(Value::text(exact::unescaped(text))),
             "" => Some(Value::Null),
-            text => exact::number(text).or_else(|| blob(text).map(Value::Blob)),
+            text => exact::number(text).or_else(|| bytes(text)),
         }
     }
 }
@@ -126,12 +126,17 @@ fn unpadded<'a>(text: &'a str, index: usize, form: &FileFormat) -> &'a str {
     if form.skips_spaces && index > 0 { text.trim_start_matches(' ') } else { text }
 }
 
-/// Parses an unquoted value. Recognizes BLOBs in the shell's notation.
+/// Parses an unquoted value. Recognizes the shell's notation for bytes.
 fn plain(text: &str, null: &str) -> Value {
     if text == null {
         return Value::Null;
     }
-    blob(text).map_or_else(|| Value::text(text), Value::Blob)
+    bytes(text).unwrap_or_else(|| Value::text(text))
+}
+
+/// Parses a BLOB, or text that is not UTF-8.
+fn bytes(text: &str) -> Option<Value> {
+    blob(text).map(Value::Blob).or_else(|| exact::invalid_text(text).map(Value::Text))
 }
 
 fn blob(text: &str) -> Option<Vec<u8>> {
@@ -158,7 +163,7 @@ pub(crate) fn tsv(row: &str, form: &FileFormat) -> Result<Vec<Value>, FileError>
             return Err((Some(index + 1), reason));
         }
         // An escape, as in `x\'41'`, marks a text that would otherwise be a BLOB.
-        Ok(blob(field).map_or_else(|| Value::text(unescape(field)), Value::Blob))
+        Ok(bytes(field).unwrap_or_else(|| Value::text(unescape(field))))
     });
     values.collect()
 }

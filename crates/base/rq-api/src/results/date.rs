@@ -1,25 +1,26 @@
 //! Converts stored dates to RFC 3339, for columns declared `date`, `datetime`, `timestamp`.
 
+use std::ops::RangeInclusive;
+
 use crate::json;
 
 /// Integers with a larger magnitude are read as milliseconds instead of seconds.
 const SECONDS_MAX: u64 = 1_000_000_000_000;
 
-/// A date that RFC 3339 cannot express.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("Time.MarshalText: year outside of range [0,9999]")]
-pub(super) struct YearError;
+/// The years in which a number is more likely milliseconds from before 2001 than a date. The year 9999 marks "never".
+const UNLIKELY_YEARS: RangeInclusive<i64> = 2200..=9998;
 
-/// Writes a number of seconds or milliseconds since 1970 as a JSON string, in UTC.
-pub(super) fn write_integer(out: &mut Vec<u8>, integer: i64) -> Result<(), YearError> {
+/// Writes a number of seconds or milliseconds since 1970 as a JSON string, in UTC. A number that probably means
+/// something else is written as it is.
+pub(super) fn write_integer(out: &mut Vec<u8>, integer: i64) {
     let (seconds, milliseconds) = if integer.unsigned_abs() > SECONDS_MAX {
         (integer.div_euclid(1000), integer.rem_euclid(1000))
     } else {
         (integer, 0)
     };
     let (year, month, day) = civil(seconds.div_euclid(86_400));
-    if !(0..=9999).contains(&year) {
-        return Err(YearError);
+    if !(0..=9999).contains(&year) || UNLIKELY_YEARS.contains(&year) || is_compact_date(integer) {
+        return json::write_integer(out, integer);
     }
     let second = seconds.rem_euclid(86_400);
     out.push(b'"');
@@ -40,7 +41,15 @@ pub(super) fn write_integer(out: &mut Vec<u8>, integer: i64) -> Result<(), YearE
         trim_zeros(out);
     }
     out.extend_from_slice(b"Z\"");
-    Ok(())
+}
+
+/// Whether a number is a valid date since 1900 in the form YYYYMMDD.
+fn is_compact_date(integer: i64) -> bool {
+    let Ok(number) = u32::try_from(integer) else { return false };
+    let [year, month, day] = [number / 10_000, number / 100 % 100, number % 100];
+    (1900..=9999).contains(&year)
+        && (1..=12).contains(&month)
+        && (1..=days_in_month(year, month)).contains(&day)
 }
 
 /// Writes a date text as a JSON string. Text in any other form is written as it is.
@@ -211,10 +220,8 @@ mod tests {
 
     fn integer(integer: i64) -> String {
         let mut out = Vec::new();
-        match write_integer(&mut out, integer) {
-            Ok(()) => String::from_utf8(out).expect("ASCII"),
-            Err(error) => error.to_string(),
-        }
+        write_integer(&mut out, integer);
+        String::from_utf8(out).expect("ASCII")
     }
 
     #[test]
@@ -305,8 +312,11 @@ mod tests {
     }
 
     #[test]
-    fn what_rfc_3339_cannot_express_is_an_error() {
+    fn other_numbers_are_returned_as_they_are_stored() {
         for stored in [
+            19_000_101,
+            99_991_231,
+            7_258_118_400,
             999_999_999_999,
             1_000_000_000_000,
             -62_167_219_201,
@@ -314,7 +324,7 @@ mod tests {
             i64::MAX,
             i64::MIN,
         ] {
-            assert_eq!(integer(stored), YearError.to_string(), "{stored}");
+            assert_eq!(integer(stored), stored.to_string());
         }
     }
 }

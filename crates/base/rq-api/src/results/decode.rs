@@ -68,6 +68,8 @@ pub enum Cell {
     Real(f64),
     /// A text, or a date.
     Text(String),
+    /// A text that is not UTF-8, if the request asked for exact values and tagged text.
+    InvalidText(Vec<u8>),
     /// A BLOB, if the request asked for them as arrays or with tags.
     Blob(Vec<u8>),
 }
@@ -130,9 +132,10 @@ impl<'de> Visitor<'de> for CellVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Cell, A::Error> {
         match map.next_key::<String>()?.as_deref() {
             Some("infinity") => Ok(Cell::Real(f64::INFINITY.copysign(map.next_value()?))),
-            Some("base64") => {
+            Some(key @ ("base64" | "text_base64")) => {
                 let text: String = map.next_value()?;
-                STANDARD.decode(text).map(Cell::Blob).map_err(serde::de::Error::custom)
+                let bytes = STANDARD.decode(text).map_err(serde::de::Error::custom)?;
+                Ok(if key == "base64" { Cell::Blob(bytes) } else { Cell::InvalidText(bytes) })
             }
             _ => Err(serde::de::Error::invalid_type(serde::de::Unexpected::Map, &self)),
         }

@@ -27,7 +27,7 @@ pub struct Options {
     /// BLOBs as arrays of integers instead of base64.
     pub blob_array: bool,
     /// Values as they are stored, whatever their columns are declared as: a REAL has a point or an exponent, an
-    /// infinite one is an object, and BLOBs are arrays of integers.
+    /// infinite one is an object, and BLOBs are arrays of integers. Text that is not UTF-8 is written as a BLOB.
     pub exact: bool,
     /// Names of columns with the names of their tables.
     pub qualify_columns: bool,
@@ -109,6 +109,7 @@ pub struct Unrepresentable {
 pub struct Results {
     options: Options,
     tags_blobs: bool,
+    tags_text: bool,
     limits: Limits,
     out: Vec<u8>,
     columns: Columns,
@@ -149,6 +150,7 @@ impl Results {
         Self {
             options,
             tags_blobs: false,
+            tags_text: false,
             limits,
             out,
             columns: Columns::default(),
@@ -177,6 +179,12 @@ impl Results {
     #[must_use]
     pub fn with_tagged_blobs(self, tags_blobs: bool) -> Self {
         Self { tags_blobs, ..self }
+    }
+
+    /// Sets whether exact text that is not UTF-8 is written as `{"text_base64":"…"}`, instead of as a BLOB.
+    #[must_use]
+    pub fn with_tagged_text(self, tags_text: bool) -> Self {
+        Self { tags_text, ..self }
     }
 
     /// Replaces the limits: the response may grow by `bytes` from here, in any number of rows.
@@ -372,17 +380,17 @@ impl Results {
         }
     }
 
-    fn write_row(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError> {
+    fn write_row(&mut self, row: &[ValueRef<'_>]) {
         if !self.options.associative {
             self.out.push(b'[');
             for (index, value) in row.iter().enumerate() {
                 if index > 0 {
                     self.out.push(b',');
                 }
-                self.write_value(index, *value)?;
+                self.write_value(index, *value);
             }
             self.out.push(b']');
-            return Ok(());
+            return;
         }
         self.out.push(b'{');
         for position in 0..self.columns.order().len() {
@@ -392,60 +400,63 @@ impl Results {
             let index = self.columns.order()[position];
             self.out.extend_from_slice(self.columns.key(index));
             self.out.push(b':');
-            self.write_value(index, row.get(index).copied().unwrap_or(ValueRef::Null))?;
+            self.write_value(index, row.get(index).copied().unwrap_or(ValueRef::Null));
         }
         self.out.push(b'}');
-        Ok(())
     }
 
-    fn write_value(&mut self, index: usize, value: ValueRef<'_>) -> Result<(), SinkError> {
+    fn write_value(&mut self, index: usize, value: ValueRef<'_>) {
         let conversion = self.columns.conversion(index);
-        let dated = match (value, conversion) {
+        match (value, conversion) {
             (ValueRef::Integer(integer), Conversion::Date) => {
-                date::write_integer(&mut self.out, integer)
+                date::write_integer(&mut self.out, integer);
             }
             (ValueRef::Text(text), Conversion::Date) => {
                 date::write_text(&mut self.out, text);
-                Ok(())
             }
             // A negative number is true in SQL, but rqlite's rule would make it false.
             (ValueRef::Integer(integer @ 0..), Conversion::Boolean) => {
                 self.out.extend_from_slice(if integer > 0 { b"true" } else { b"false" });
-                Ok(())
             }
             (ValueRef::Integer(integer), Conversion::Plain | Conversion::Boolean) => {
                 json::write_integer(&mut self.out, integer);
-                Ok(())
+            }
+            (ValueRef::Text(text), _) if self.options.exact && str::from_utf8(text).is_err() => {
+                self.write_invalid_text(text);
             }
             (ValueRef::Text(text), _) if self.columns.is_binary(index) => {
                 self.write_blob(text, false);
-                Ok(())
             }
             (ValueRef::Text(text), _) => {
                 json::write_string(&mut self.out, text);
-                Ok(())
             }
             (ValueRef::Null, _) => {
                 self.out.extend_from_slice(b"null");
-                Ok(())
             }
             (ValueRef::Real(real), _) if self.options.exact => {
                 json::write_exact_real(&mut self.out, real);
-                Ok(())
             }
             (ValueRef::Real(real), _) => {
                 if real.is_infinite() && self.infinity.is_none() {
                     self.infinity = Some(Unrepresentable { negative: real < 0.0 });
                 }
                 json::write_real(&mut self.out, real);
-                Ok(())
             }
             (ValueRef::Blob(blob), _) => {
                 self.write_blob(blob, self.columns.is_textual(index));
-                Ok(())
             }
-        };
-        dated.map_err(|error| SinkError { kind: ErrorKind::Value, message: error.to_string() })
+        }
+    }
+
+    /// Writes text that no JSON string can hold.
+    fn write_invalid_text(&mut self, text: &[u8]) {
+        if self.tags_text {
+            self.out.extend_from_slice(b"{\"text_base64\":");
+            json::write_base64(&mut self.out, text);
+            self.out.push(b'}');
+        } else {
+            self.write_blob(text, false);
+        }
     }
 
     fn write_blob(&mut self, blob: &[u8], textual: bool) {
@@ -620,7 +631,7 @@ impl ResultSink for Results {
             self.out.push(b',');
         }
         self.rows = Some(rows);
-        self.write_row(row)?;
+        self.write_row(row);
         self.check_limits(rows, 0)?;
         if self.is_split {
             self.result_start = self.out.len();

@@ -467,11 +467,11 @@ fn infinity_is_null_with_a_code_or_fails_the_answer() {
 }
 
 #[test]
-fn a_date_that_cannot_be_written_fails_its_statement() {
+fn a_number_that_is_no_date_is_returned_as_it_is_stored() {
     let rows = vec![vec![Value::Integer(0)], vec![Value::Integer(999_999_999_999)]];
     assert_eq!(
         render_result(Options::default(), &[("d", "date")], rows),
-        r#"{"error":"Time.MarshalText: year outside of range [0,9999]"}"#
+        r#"{"columns":["d"],"types":["date"],"values":[["1970-01-01T00:00:00Z"],[999999999999]]}"#
     );
 }
 

@@ -176,6 +176,8 @@ struct WireValue {
     /// Raw, because a JSON parser rejects the number that means infinity.
     value: Option<Box<RawValue>>,
     base64: Option<String>,
+    /// The bytes of a text that is not UTF-8.
+    text_base64: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -252,7 +254,10 @@ impl WireValue {
             WireType::Null => Value::Null,
             WireType::Integer => Value::Integer(raw?.trim_matches('"').parse().ok()?),
             WireType::Float => Value::Real(raw.map_or(Ok(f64::INFINITY), str::parse).ok()?),
-            WireType::Text => Value::Text(serde_json::from_str::<String>(raw?).ok()?.into_bytes()),
+            WireType::Text => Value::Text(match self.text_base64 {
+                Some(bytes) => STANDARD_NO_PAD.decode(bytes).ok()?,
+                None => serde_json::from_str::<String>(raw?).ok()?.into_bytes(),
+            }),
             WireType::Blob => {
                 Value::Blob(STANDARD_NO_PAD.decode(self.base64?.trim_end_matches('=')).ok()?)
             }

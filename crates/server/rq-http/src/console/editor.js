@@ -263,7 +263,7 @@ async function send(statements, isTransaction, { level, signal }) {
     headers: { "Content-Type": "application/json" },
     signal,
   };
-  const query = `?exact&timings&level=${level}${isTransaction ? "&transaction" : ""}`;
+  const query = `?exact&tagged_text&timings&level=${level}${isTransaction ? "&transaction" : ""}`;
   let body;
   let isReadOnly = false;
   try {

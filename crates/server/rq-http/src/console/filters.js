@@ -16,7 +16,7 @@ const OPERATORS = ["contains", "=", "≠", "<", "≤", ">", "≥", ...UNARY];
  */
 export function tableLink(table, filters = []) {
   const parameters = new URLSearchParams(filters.flatMap((filter) => Object.entries(filter)));
-  return `#tables/${encodeURIComponent(table)}${filters.length === 0 ? "" : `?${parameters}`}`;
+  return `#tables/${encodeURIComponent(table.toWellFormed())}${filters.length === 0 ? "" : `?${parameters}`}`;
 }
 
 /**

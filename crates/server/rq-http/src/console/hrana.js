@@ -1,6 +1,6 @@
 // Converts statements and results to and from Hrana, the protocol of sessions.
 
-import { asText, base64, isNumber } from "./values.js";
+import { asText, base64, isNumber, textOf } from "./values.js";
 
 /** @import { Result, Value } from "./values.js" */
 
@@ -37,7 +37,8 @@ function encode(value) {
  * @param {any} value
  * @returns {Value}
  */
-function decode({ type, value, base64 }) {
+function decode({ type, value, base64, text_base64 }) {
+  if (text_base64 !== undefined) return textOf(text_base64);
   if (type === "integer") return Number.isSafeInteger(Number(value)) ? Number(value) : JSON.rawJSON(value);
   if (type === "blob") return Array.from(atob(base64), (character) => character.charCodeAt(0));
   if (type !== "float") return value ?? null;

@@ -31,7 +31,7 @@ async function post(path, statements) {
 export function query(statements, parameters = "") {
   // The server leaves statements with this comment out of its statistics.
   const marked = statements.map((it) => (typeof it === "string" ? `/*rq*/${it}` : [`/*rq*/${it[0]}`, ...it.slice(1)]));
-  return post(`db/query?exact&level=${level.value}${parameters}`, marked);
+  return post(`db/query?exact&tagged_text&level=${level.value}${parameters}`, marked);
 }
 
 /**

@@ -1,6 +1,6 @@
 // SQL as text: splits it into statements, and quotes names and values.
 
-import { asText } from "./values.js";
+import { asCast, asText } from "./values.js";
 
 /** A SQL token: a comment, a quoted string or name, a parameter, a word, white space, or one other character. */
 const TOKEN =
@@ -120,6 +120,7 @@ export function unquoted(name) {
 export function literal(value) {
   if (value === null) return "NULL";
   if (typeof value !== "string") return asText(value);
+  if (!value.isWellFormed()) return asCast(value);
   const text = `'${value.replaceAll("'", "''")}'`;
   // A NUL character would end the statement.
   return value.includes("\0") ? `(${text.replaceAll("\0", "' || char(0) || '")})` : text;

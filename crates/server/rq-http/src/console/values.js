@@ -2,7 +2,7 @@
 
 /**
  * A value as the node returns it with `exact`. A number that JavaScript would change stays as it is written; a BLOB is an
- * array of bytes.
+ * array of bytes. In a string, a lone surrogate means a byte that is not UTF-8.
  * @typedef {null | string | number | boolean | RawJSON | number[] | {infinity: number}} Value
  */
 
@@ -23,9 +23,45 @@
  * @param {string} text
  */
 export function parse(text) {
-  return JSON.parse(text, (_key, value, { source }) =>
-    typeof value === "number" && source !== undefined && String(value) !== source ? JSON.rawJSON(source) : value,
-  );
+  return JSON.parse(text, (_key, value, { source }) => {
+    if (typeof value?.text_base64 === "string" && Object.keys(value).length === 1) return textOf(value.text_base64);
+    return typeof value === "number" && source !== undefined && String(value) !== source ? JSON.rawJSON(source) : value;
+  });
+}
+
+/**
+ * Decodes text that is not UTF-8. Each invalid byte becomes a lone surrogate, from which `bytesOf` restores it.
+ * @param {string} encoded in base64
+ */
+export function textOf(encoded) {
+  const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  const sequence = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
+  return atob(encoded).replace(sequence, (found) => {
+    const bytes = Array.from(found, (character) => character.charCodeAt(0));
+    try {
+      return decoder.decode(Uint8Array.from(bytes));
+    } catch {
+      return String.fromCharCode(...bytes.map((byte) => 0xdc00 + byte));
+    }
+  });
+}
+
+/**
+ * The stored bytes of a text.
+ * @param {string} text
+ */
+function bytesOf(text) {
+  const encoder = new TextEncoder();
+  return [...text].flatMap((it) => (it.isWellFormed() ? [...encoder.encode(it)] : [it.charCodeAt(0) & 255]));
+}
+
+/**
+ * Text that is not UTF-8, as SQL and CSV have it.
+ * @param {string} text
+ * @returns {string}
+ */
+export function asCast(text) {
+  return `CAST(${asText(bytesOf(text))} AS TEXT)`;
 }
 
 /**
@@ -46,7 +82,7 @@ export function asText(value) {
   if (JSON.isRawJSON(value)) return value.rawJSON;
   // As SQLite writes it in a dump, and reads it again.
   if (typeof value === "object") return value.infinity < 0 ? "-9e999" : "9e999";
-  return String(value);
+  return String(value).toWellFormed();
 }
 
 /**
@@ -64,7 +100,7 @@ export function asCsv(columns, rows, defuses = true) {
   const names = columns.map(defused).map((name, at) => (at === 0 || /^$|[,"\t\r\n]/.test(name) ? quoted(name) : name));
   /** @param {Value} value */
   const field = (value) => {
-    if (typeof value === "string") return quoted(defused(value));
+    if (typeof value === "string") return value.isWellFormed() ? quoted(defused(value)) : asCast(value);
     return asText(typeof value === "boolean" ? Number(value) : value);
   };
   return `\ufeff${[names, ...rows.map((row) => row.map(field))].map((line) => `${line.join(",")}\n`).join("")}`;
@@ -84,6 +120,8 @@ export function base64(bytes) {
  */
 function jsonValue(value) {
   if (Array.isArray(value)) return JSON.stringify({ $base64: true, encoded: base64(value) });
+  if (typeof value === "string" && !value.isWellFormed())
+    return JSON.stringify({ $base64: true, encoded: base64(bytesOf(value)), text: true });
   return value === null || typeof value === "string" ? JSON.stringify(value) : asText(value);
 }
 

@@ -122,6 +122,7 @@ pub(crate) fn encoder(call: &HttpCall<'_>, kind: RequestKind) -> Results {
     };
     Results::new(options, limits)
         .with_tagged_blobs(params.tagged_blobs)
+        .with_tagged_text(params.tagged_text)
         .within(Arc::clone(&call.service.response_memory))
 }
 

@@ -266,6 +266,7 @@ fn failure_reason(result: &StatementResult) -> Option<String> {
         Cell::Text(text) => {
             Some(format!("returned the text {:?} instead of a true value", excerpt(text)))
         }
+        Cell::InvalidText(_) => Some("returned a text instead of a true value".to_owned()),
         Cell::Blob(bytes) => Some(format!("returned a BLOB of {}", counted(bytes.len(), "byte"))),
     }
 }
