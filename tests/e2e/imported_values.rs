@@ -27,7 +27,7 @@ fn dates_are_converted_if_their_column_leaves_no_doubt() {
         ["a.csv", "d\n31.01.24\n", "", "", "--date-format takes its pattern"],
         ["a.csv", "d\n31.01.24\n1/2/24\n", "--date-format %d.%m.%y --date-format %m/%d/%y", "'2024-01-31' '2024-01-02'", ""],
         ["a.csv", "d\n31.01.24\n", "--date-format %d.%m.%Y", "", "is not a date or time"],
-        ["a.csv", "d\n31.01.24\n", "--date-format DD.MM.YY", "", "expected keep, or the pattern"],
+        ["a.csv", "d\n31.01.24\n", "--date-format DD.MM.YY", "", "expected keep, excel, or the pattern"],
         ["a.csv", "d\n20240131\n0\n99999999\n", "", "", "\"20240131\" may be a date or a number"],
         ["a.csv", "d\n31012024\n", "", "", "may be a date or a number"],
         ["a.csv", "d\n20240131.0\n", "", "", "may be a date or a number"],
@@ -56,6 +56,165 @@ fn dates_are_converted_if_their_column_leaves_no_doubt() {
     ];
     for columns in [None, Some("d TEXT"), Some("d TIMEZONE")] {
         place.expect(columns, &as_text);
+    }
+}
+
+#[test]
+fn numbers_that_may_be_dates_are_refused_with_their_format() {
+    let place = Place::new();
+    for (number, format, date) in [
+        ("20240131101500", "%Y%m%d%H%M%S", "2024-01-31 10:15:00"),
+        ("20240131101500250", "%Y%m%d%H%M%S%3f", "2024-01-31 10:15:00.25"),
+        ("202401311015", "%Y%m%d%H%M", "2024-01-31 10:15:00"),
+        ("202401", "%Y%m", "2024-01-01"),
+        ("991231", "%y%m%d", "1999-12-31"),
+        ("2024", "%Y", "2024-01-01"),
+        ("45322", "excel", "2024-01-31"),
+        ("45322.427083333", "excel", "2024-01-31 10:15:00"),
+    ] {
+        let csv = format!("d\n{number}\n0\n");
+        let json = format!(r#"[{{"d":{number}}},{{"d":0}}]"#);
+        let flag = format!("--date-format {format}");
+        let converted = format!("'{date}' 0");
+        #[rustfmt::skip]
+        place.expect(Some("d DATETIME"), &[
+            ["a.csv", &csv, "", "", &format!("{flag} to convert it, or --date-format keep")],
+            ["a.json", &json, "", "", &flag],
+            ["a.csv", &csv, &flag, &converted, ""],
+            ["a.json", &json, &flag, &converted, ""],
+            ["a.csv", &csv, "--date-format keep", &format!("{number} 0"), ""],
+        ]);
+    }
+
+    #[rustfmt::skip]
+    place.expect(Some("d DATE"), &[
+        ["a.csv", "d\n1706696100\n20240131101500\n", "", "", "a.csv:3: column d"],
+        ["a.csv", "d\n59\n61\n0.5\n2460340.5\n", "--date-format excel", "'1900-02-28' '1900-03-01' '12:00:00' 2460340.5", ""],
+        ["a.csv", "d\n2024013110\n1706696100000\n", "", "2024013110 1706696100000", ""],
+        ["a.csv", "d\n202401311015\n631152000000\n", "", "202401311015 631152000000", ""],
+    ]);
+    place.expect(Some("d TIME"), &[["a.csv", "d\n45322\n", "", "45322", ""]]);
+}
+
+#[test]
+fn the_usual_words_for_true_and_false_are_converted() {
+    let place = Place::new();
+    let words = "v\nYes\nNo\nY\nn\nON\noff\n";
+    #[rustfmt::skip]
+    place.expect(Some("v BOOLEAN"), &[
+        ["a.csv", words, "", "1 0 1 0 1 0", ""],
+        ["a.json", r#"[{"v":"yes"},{"v":false}]"#, "", "1 0", ""],
+        ["a.csv", "v\nja\n", "", "", "--mixed inserts it as text, which SQL reads as false"],
+    ]);
+    #[rustfmt::skip]
+    place.expect(Some("v INTEGER"), &[
+        ["a.csv", words, "", "", "--type v=BOOLEAN stores such words as 1 and 0"],
+        ["a.csv", words, "--type v=BOOLEAN", "1 0 1 0 1 0", ""],
+    ]);
+    place.expect(None, &[["a.csv", "v\nYes\nNo\n", "", "'Yes' 'No'", ""]]);
+}
+
+#[test]
+fn whole_numbers_are_rounded_only_on_request() {
+    let place = Place::new();
+    let ids = "v\n1\n89490200001234567891\n";
+    let advice = "a.csv:3: column v: 89490200001234567891 would be rounded";
+    for columns in ["v INTEGER", "v DECIMAL(20)", "v UUID"] {
+        #[rustfmt::skip]
+        place.expect(Some(columns), &[
+            ["a.csv", ids, "--batch 1", "", advice],
+            ["a.json", r#"[{"v":"89490200001234567891"}]"#, "", "", "--mixed accepts the rounding"],
+            ["a.csv", "v\n9007199254740993.0\n", "", "", "would be rounded"],
+            ["a.csv", ids, "--mixed", "1 8.949020000123457e19", "2 rows"],
+            ["a.csv", "v\n9223372036854775807\n", "", "9223372036854775807", ""],
+        ]);
+    }
+    #[rustfmt::skip]
+    place.expect(Some("v REAL"), &[
+        ["a.json", r#"[{"v":9007199254740993}]"#, "", "", "would be rounded"],
+        ["a.csv", "v\n9007199254740992\n12345678901234567000\n", "", "9007199254740992.0 1.2345678901234567e19", "2 rows"],
+        ["a.csv", "v\n0.12345678901234567891\n", "", "0.12345678901234568", "is rounded"],
+    ]);
+    #[rustfmt::skip]
+    place.expect(None, &[
+        ["a.csv", ids, "", "'1' '89490200001234567891'", "use --type v=NUMERIC --mixed"],
+        ["a.csv", ids, "--type v=INTEGER", "", advice],
+        ["a.csv", ids, "--type v=NUMERIC --mixed", "1 8.949020000123457e19", "is rounded"],
+        ["a.csv", ids, "--type v=REAL", "1.0 8.949020000123457e19", "is rounded"],
+    ]);
+}
+
+#[test]
+fn a_new_column_with_two_spellings_of_a_fraction_needs_a_type() {
+    let versions = "v\n1.1\n1.2\n1.10\n";
+    #[rustfmt::skip]
+    Place::new().expect(None, &[
+        ["a.csv", versions, "", "", "a.csv:4: column v: \"1.10\" would become the same number as \"1.1\" in line 2"],
+        ["a.csv", "k;v\na;1,50\nb;1,5\n", "", "", "use --type v=TEXT if they differ, as versions do, or --type v=REAL"],
+        ["a.csv", versions, "--type v=TEXT", "'1.1' '1.2' '1.10'", ""],
+        ["a.csv", versions, "--type v=REAL", "1.1 1.2 1.1", ""],
+        ["a.csv", "v\n0\n0.00\n0.0\n1.50\n1.50\n", "", "0.0 0.0 0.0 1.5 1.5", "REAL"],
+        ["a.json", r#"[{"v":1.1},{"v":1.10}]"#, "", "1.1 1.1", ""],
+    ]);
+}
+
+#[test]
+fn an_empty_optional_foreign_key_is_null_unless_a_parent_has_it() {
+    let place = Place::new();
+    place
+        .node
+        .execute(r#"["CREATE TABLE p (id TEXT PRIMARY KEY)", "INSERT INTO p VALUES ('red')"]"#);
+    let quoted = "\"k\",\"v\"\n\"a\",\"red\"\n\"\",\"\"\n";
+    let violation = "FOREIGN KEY";
+    for columns in ["k TEXT, v TEXT REFERENCES p", "k TEXT, v, FOREIGN KEY (V) REFERENCES p (id)"] {
+        #[rustfmt::skip]
+        place.expect(Some(columns), &[
+            ["a.csv", quoted, "", "'a','red' '',NULL", "v: line 3 has an empty string, which is stored as NULL"],
+            ["a.csv", quoted, "--type v=TEXT --fk=false", "'a','red' '',''", ""],
+            ["a.json", r#"[{"k":"a","v":""}]"#, "", "", violation],
+            ["a.csv", "\u{feff}\"k\",v\n\"a\",\"\"\n", "", "", violation],
+        ]);
+    }
+    place.expect(
+        Some("k TEXT, v TEXT NOT NULL REFERENCES p"),
+        &[["a.csv", quoted, "", "", violation]],
+    );
+
+    let own = "k TEXT PRIMARY KEY, v TEXT REFERENCES t";
+    place.expect(Some(own), &[["a.csv", "k,v\n\"\",\nb,\"\"\n", "", "'',NULL 'b',''", ""]]);
+    place.expect(Some(own), &[["a.csv", "k,v\nb,\"\"\n", "", "'b',NULL", "stored as NULL"]]);
+
+    // Within a transaction, the parents are those that it sees.
+    let script = "BEGIN; DELETE FROM t;\n.import a.csv t\nINSERT INTO t VALUES ('', NULL); \
+                  DELETE FROM t WHERE k = 'b' AND v IS NULL;\n.import a.csv t\nCOMMIT;";
+    let (code, _, said) = place.run(binaries::rqsh(), &["-c", script]);
+    assert_eq!((code, &*place.stored()), (0, "'',NULL 'b',''"), "{said}");
+}
+
+#[test]
+fn exports_keep_text_that_is_not_utf_8() {
+    let place = Place::new();
+    let create = "CREATE TABLE t (v TEXT)";
+    let insert = "INSERT INTO t VALUES (CAST(x'4dfc' AS TEXT)), ('CAST(x''4dfc'' AS TEXT)')";
+    place.node.execute(&json!([create, insert]).to_string());
+    let expected = "CAST(x'4dfc' AS TEXT) 'CAST(x''4dfc'' AS TEXT)'";
+    assert_eq!(place.stored(), expected);
+
+    for mode in ["csv", "tsv", "json", "ndjson"] {
+        for script in [
+            "SELECT * FROM t",
+            ".exact on\nSELECT * FROM t",
+            "BEGIN; UPDATE t SET v = v; SELECT * FROM t; ROLLBACK",
+        ] {
+            let (code, export, said) = place.run(binaries::rqsh(), &["-o", mode, "-c", script]);
+            assert_eq!(code, 0, "{said}");
+            place
+                .expect(Some("v TEXT"), &[[&format!("a.{mode}"), &export, "", expected, "2 rows"]]);
+        }
+    }
+    for mode in ["markdown", "list", "html", "insert"] {
+        let (_, export, _) = place.run(binaries::rqsh(), &["-o", mode, "-c", "SELECT * FROM t"]);
+        assert_eq!(export.matches("4dfc").count(), 2, "{export}");
     }
 }
 

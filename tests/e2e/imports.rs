@@ -122,7 +122,7 @@ fn the_booleans_and_bytes_of_postgresql_are_converted_or_reported() {
         ["a.csv", text, "", "1,x'00ff' 0,x''", "which is stored as a BLOB; use --type photo=TEXT"],
         ["a.csv", text, "--type photo=TEXT", r"1,'\x00ff' 0,'\x'", ""],
         ["a.tsv", "active\tphoto\nt\t\\\\x41\n", "", "1,x'41'", "stored as a BLOB"],
-        ["a.csv", "active,photo\nyes,\\x0\n", "--mixed", r"'yes','\x0'", ""],
+        ["a.csv", "active,photo\nmaybe,\\x0\n", "--mixed", r"'maybe','\x0'", ""],
     ]);
     #[rustfmt::skip]
     place.expect(None, &[
@@ -229,7 +229,7 @@ fn conversions_for_an_existing_table_are_reported() {
     #[rustfmt::skip]
     Place::new().expect(Some("r REAL, u"), &[
         ["a.csv", "r,u\n\"1,2\",x\n", "", "1.2,'x'", "- r: read with a decimal comma"],
-        ["a.csv", "r,u\n9007199254740993,x\n", "", "9007199254740992.0,'x'", "in line 2 is rounded"],
+        ["a.csv", "r,u\n9007199254740993,x\n", "--mixed", "9007199254740992.0,'x'", "in line 2 is rounded"],
         ["a.csv", "r,u\n1,2\n", "", "1.0,'2'", "u: stored as text, because the column has no type"],
         ["a.csv", "r,u\n1,2\n", "--type u=INTEGER --type r=REAL", "1.0,2", ""],
         ["a.csv", "r,u\n1,2\n", "--type r=TEXT", "", "column r of table t is REAL"],

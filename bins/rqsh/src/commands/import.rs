@@ -108,10 +108,21 @@ fn import_in_transaction(
         schema.push(shell.look_up_live(query)?.rows.into_iter().map(cells).collect());
     }
 
+    let mut prepared = None;
+    execute(shell, flags.clone(), async |context| {
+        prepared = Some(rq_import::prepare(context, path, table, rows, schema).await?);
+        Ok(())
+    })?;
+    let Some(mut prepared) = prepared else { return Ok(()) };
+    while let Some(query) = prepared.query() {
+        let found = shell.look_up_live(query);
+        prepared.record(found.map(|found| found.rows.into_iter().map(cells).collect()))?;
+    }
+
     let is_quiet = flags.quiet;
     let mut plan = None;
     execute(shell, flags, async |context| {
-        plan = rq_import::plan(context, path, table, rows, schema).await?;
+        plan = rq_import::plan(context, prepared).await?;
         Ok(())
     })?;
     let Some(mut plan) = plan else { return Ok(()) };

@@ -15,7 +15,7 @@ use crate::{
     dates::DateStats,
     job::{Job, failure, invalid},
     keys::Keys,
-    notes,
+    notes, spellings,
     spool::Input,
     stats::{ColumnStats, Tally, truth},
     table::{Column, Kind, Origin, Table},
@@ -26,7 +26,7 @@ use crate::{
 const PREVIEW_ROWS: usize = 5;
 
 /// The number of rows between checks for cancellation.
-const CANCEL_CHECK_ROWS: u64 = 4096;
+pub(crate) const CANCEL_CHECK_ROWS: u64 = 4096;
 
 /// The result of checking a file.
 #[derive(Clone, Debug)]
@@ -37,6 +37,8 @@ pub(crate) struct Checked {
     pub(crate) keys: Keys,
     /// With `--existing`, the range of each column's integers that follow a row without a value in it.
     pub(crate) after_gaps: BTreeMap<usize, RangeInclusive<i64>>,
+    /// The empty strings of each column, unless the file is typed.
+    pub(crate) empty_strings: Vec<Tally>,
     /// The decimal separator.
     pub(crate) mark: Mark,
     /// The number of readable rows.
@@ -108,9 +110,12 @@ pub(crate) fn check(
         checked.notes.extend(notes::about(job, column, found, checked.mark));
     }
     for (column, found) in table.columns.iter_mut().zip(&dates) {
-        column.dates.settle(&column.name, found).map_err(fail)?;
+        let is_time_of_day = column.is_time_of_day();
+        column.dates.settle(&column.name, is_time_of_day, found).map_err(fail)?;
         checked.notes.extend(notes::about_dates(column, found));
     }
+    spellings::expect_one(job, file, table, &columns, checked.mark, is_wanted).map_err(fail)?;
+    checked.empty_strings = columns.into_iter().map(|found| found.empty).collect();
     Ok(checked)
 }
 
@@ -147,7 +152,21 @@ fn scan(
     }
     let (keys, mark) = (Keys::default(), Mark::Point);
     let after_gaps = std::mem::take(&mut found.after_gaps);
-    Ok((Checked { table, keys, after_gaps, mark, rows, blank, header, first, notes }, found))
+    Ok((
+        Checked {
+            table,
+            keys,
+            after_gaps,
+            empty_strings: Vec::new(),
+            mark,
+            rows,
+            blank,
+            header,
+            first,
+            notes,
+        },
+        found,
+    ))
 }
 
 impl Found {
@@ -182,7 +201,10 @@ impl Found {
                 found.note(value, record.line, job.form.is_typed() && !column.is_numeric());
                 column.is_numeric() && found.strings.count > 0
             };
-            if !may_be_invalid || job.rows.rejects.is_some() {
+            let may_be_rounded = [Mark::Point, Mark::Comma]
+                .into_iter()
+                .any(|mark| column.rounded_whole(value, mark).is_some());
+            if !(may_be_invalid || may_be_rounded) || job.rows.rejects.is_some() {
                 continue;
             }
 

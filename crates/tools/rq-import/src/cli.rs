@@ -54,7 +54,7 @@ pub struct Rows {
     /// Decimal separator, for files in which it is ambiguous
     #[arg(long, value_enum, value_name = "MARK", requires = "table")]
     pub decimal: Option<Decimal>,
-    /// Pattern of the values for date and time columns, as in %d/%m/%Y, or keep to store their text; may be repeated
+    /// Pattern of the values for date and time columns, as in %d/%m/%Y; excel for serial numbers, or keep to store the text; may be repeated
     ///
     /// A pattern has the fields of strptime, such as %Y, %y, %m, %b, %d, %H, %I, %M, %S, %p and %z. A time may follow a
     /// date without being in the pattern. Without this option, only unambiguous dates are converted.
@@ -75,7 +75,7 @@ pub struct Rows {
     /// Type of a column, instead of the inferred one, as in zip=TEXT; may be repeated
     ///
     /// ANY creates a column without a type, in which numbers stay numbers and strings stay strings. For an existing
-    /// column without a type, it sets how the values are read.
+    /// column without a type, it sets how the values are read. BOOLEAN converts words for an existing numeric column.
     #[arg(long = "type", value_name = "COLUMN=TYPE", value_parser = column_type, requires = "table")]
     pub types: Vec<ColumnType>,
     /// Key under which a JSON object holds the array of rows; empty if the object is one row [default: auto-detect]
@@ -96,7 +96,7 @@ pub struct Rows {
     /// --create adds to a new table, or into further columns that --columns names. A value without a column is an error.
     #[arg(long, requires = "table")]
     pub ragged: bool,
-    /// Allow other text in numeric, date and boolean columns
+    /// Allow other text in numeric, date and boolean columns, and whole numbers that their column rounds
     #[arg(long, requires = "table")]
     pub mixed: bool,
     /// Insert rows without any value instead of skipping them

@@ -36,7 +36,7 @@ impl DateKey {
         let column = quote_identifier(&self.column.name);
         Statement::new(format!(
             "SELECT DISTINCT CAST({column} AS TEXT) FROM {table} \
-             WHERE typeof({column}) = 'integer' OR ({column} IS NOT NULL AND julianday({column}) IS NULL) \
+             WHERE typeof({column}) IN ('integer', 'real') OR ({column} IS NOT NULL AND julianday({column}) IS NULL) \
              LIMIT {SAMPLE_VALUES}"
         ))
     }

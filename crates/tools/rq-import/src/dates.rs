@@ -8,7 +8,7 @@ use rq_rows::{
     date::{self, DateFormat, Reading, YEAR_LAST},
 };
 
-use crate::stats::Tally;
+use crate::{date_numbers::DateNumbers, stats::Tally};
 
 /// How the values for a date or time column are read.
 #[derive(Clone, Debug, Default)]
@@ -40,6 +40,8 @@ pub(crate) struct DateStats {
     compact: Tally,
     /// Whether a number other than zero has more or fewer digits than such a date.
     has_other_numbers: bool,
+    /// The other numbers that may be dates.
+    numbers: DateNumbers,
     /// The dates that are stored in another spelling.
     pub(crate) converted: Tally,
 }
@@ -68,15 +70,24 @@ impl Dates {
             is_expected_to_match |= pattern.chars().all(|c| c == '%' || c.is_ascii_alphabetic());
         }
 
+        // Zero marks a missing date.
+        if self.formats.contains(&DateFormat::Excel)
+            && number != "0"
+            && let Some(date) = number.replace(',', ".").parse().ok().and_then(date::from_excel)
+        {
+            return Meaning::Date(Reading::Certain(date));
+        }
+
         if self.formats.contains(&DateFormat::Keep) || is_read_by_sqlite {
             return Meaning::Unchanged;
         }
         if is_number {
             return if is_expected_to_match { Meaning::Unreadable } else { Meaning::Number };
         }
+        let has_pattern = self.formats.iter().any(|it| matches!(it, DateFormat::Pattern(_)));
         match date::read(text) {
             // The user has named the order, and this value contradicts it.
-            Some(Reading::YearLast { .. }) if !self.formats.is_empty() => Meaning::Unreadable,
+            Some(Reading::YearLast { .. }) if has_pattern => Meaning::Unreadable,
             Some(reading) => Meaning::Date(reading),
             None => Meaning::Unreadable,
         }
@@ -124,6 +135,7 @@ impl Dates {
             Meaning::Unchanged => {}
             Meaning::Number => {
                 let digits = compact_digits(text.trim());
+                found.numbers.note(&digits, line);
                 found.has_other_numbers |= digits.len() != 8 && digits != "0";
                 let is_open = !found.has_other_numbers && found.compact.count == 0;
                 if is_open && date::may_be_compact_date(&digits) {
@@ -144,11 +156,17 @@ impl Dates {
         true
     }
 
-    /// Chooses the order of day and month from all values of the column `name`.
+    /// Chooses the order of day and month from all values of the column `name`. In a column for times of day, a number
+    /// may count seconds.
     ///
     /// # Errors
     /// The values are ambiguous, or contradict each other.
-    pub(crate) fn settle(&mut self, name: &str, found: &DateStats) -> Result<(), FileError> {
+    pub(crate) fn settle(
+        &mut self,
+        name: &str,
+        is_time_of_day: bool,
+        found: &DateStats,
+    ) -> Result<(), FileError> {
         self.has_converted = found.converted.count > 0;
 
         let wrong = |first: &Tally, reason: String| {
@@ -158,6 +176,14 @@ impl Dates {
             let reason = "may be a date or a number: use --date-format with a pattern such as %Y%m%d, or --date-format \
                           keep to store the number";
             return wrong(&found.compact, reason.to_owned());
+        }
+
+        if !is_time_of_day && let Some((first, formats)) = found.numbers.doubt() {
+            let reason = format!(
+                "may be a date or a number: use --date-format {} to convert it, or --date-format keep to store the number",
+                formats.join(" or ")
+            );
+            return wrong(first, reason);
         }
 
         for (spelling, [day_first, month_first]) in YEAR_LAST.into_iter().enumerate() {

@@ -13,7 +13,9 @@ mod spool;
 
 mod check;
 mod date_keys;
+mod date_numbers;
 mod dates;
+mod empty_keys;
 mod header;
 mod inserts;
 mod job;
@@ -25,6 +27,7 @@ mod preview;
 mod ragged;
 mod rejects;
 mod send;
+mod spellings;
 mod stats;
 mod table;
 mod walk;
@@ -35,6 +38,6 @@ use async_recursion::async_recursion as boxed;
 
 pub use self::{
     date_keys::DateKey,
-    load::{load, plan, schema_queries},
+    load::{Prepared, load, plan, prepare, schema_queries},
     plan::Plan,
 };

@@ -21,6 +21,7 @@ use crate::{
     DateKey,
     check::{self, Checked},
     cli,
+    empty_keys::EmptyKeys,
     job::{Job, failure, inserted, invalid, omitted, unreadable},
     keys::Keys,
     plan::Plan,
@@ -33,6 +34,29 @@ use crate::{
 
 /// How many bytes are read to detect a file's format.
 const HEAD_BYTES: u64 = 64 << 10;
+
+/// A validated file. How some of its values are stored may still depend on the data.
+pub struct Prepared {
+    job: Job,
+    file: Input,
+    checked: Checked,
+    empty_keys: EmptyKeys,
+}
+
+impl Prepared {
+    /// The next query whose result [`Self::record`] needs, if there is one.
+    pub fn query(&self) -> Option<Statement> {
+        self.empty_keys.query(&self.checked)
+    }
+
+    /// Takes the result of [`Self::query`].
+    ///
+    /// # Errors
+    /// The query has failed for a reason that concerns the import too.
+    pub fn record(&mut self, result: Result<Vec<Vec<Cell>>, Failure>) -> Result<(), Failure> {
+        self.empty_keys.record(&self.job, &mut self.checked, result)
+    }
+}
 
 /// `load --table`.
 #[crate::boxed(?Send)]
@@ -50,7 +74,12 @@ pub async fn load(
     for query in schema_queries(table, rows) {
         schema.push(first_rows(client.query(&[query], &Params::default()).await?)?);
     }
-    let (job, file, checked) = prepare(context, path, table, rows, schema).await?;
+    let mut prepared = prepare(context, path, table, rows, schema).await?;
+    while let Some(query) = prepared.query() {
+        let received = client.query(&[query], &Params::default()).await;
+        prepared.record(received.map_err(Failure::from).and_then(first_rows))?;
+    }
+    let Prepared { job, file, checked, .. } = prepared;
     for key in DateKey::all_of(&checked) {
         key.expect_converted(first_rows(client.query(&[key.query()], &Params::default()).await?)?)?;
     }
@@ -105,26 +134,19 @@ pub async fn load(
     }
 }
 
-/// The queries about the target table whose results [`plan()`] needs.
+/// The queries about the target table whose results [`prepare`] needs.
 pub fn schema_queries(table: &str, rows: &cli::Rows) -> Vec<Statement> {
     let mut queries = vec![Table::query(table)];
     queries.extend(rows.existing.map(|_| Keys::query(table)));
     queries
 }
 
-/// Checks a file, and returns the statements that import it, or `None` after a dry run. `schema` has the rows of each
-/// of the [`schema_queries`].
+/// Returns the statements that import a file, or `None` after a dry run.
 #[crate::boxed(?Send)]
-pub async fn plan(
-    context: &Context,
-    path: &Location,
-    table: &str,
-    rows: &cli::Rows,
-    schema: Vec<Vec<Vec<Cell>>>,
-) -> Result<Option<Plan>, Failure> {
+pub async fn plan(context: &Context, prepared: Prepared) -> Result<Option<Plan>, Failure> {
     interruption::set_remainder("nothing was changed");
-    let (job, file, checked) = prepare(context, path, table, rows, schema).await?;
-    if is_previewed(context, &checked, rows)? {
+    let Prepared { job, file, checked, .. } = prepared;
+    if is_previewed(context, &checked, &job.rows)? {
         return Ok(None);
     }
     in_thread(move |_| Plan::new(&job, &file, &checked).map(Some)).await?
@@ -148,14 +170,17 @@ fn is_previewed(context: &Context, checked: &Checked, rows: &cli::Rows) -> Resul
     Ok(false)
 }
 
-/// The read-only phase: opens the file, and validates it against the table's columns.
-async fn prepare(
+/// The read-only phase: opens the file, and validates it against the table's columns. `schema` has the rows of each of
+/// the [`schema_queries`].
+#[crate::boxed(?Send)]
+pub async fn prepare(
     context: &Context,
     path: &Location,
     table: &str,
     rows: &cli::Rows,
     schema: Vec<Vec<Vec<Cell>>>,
-) -> Result<(Job, Input, Checked), Failure> {
+) -> Result<Prepared, Failure> {
+    interruption::set_remainder("nothing was changed");
     let file = Input::open(&context.locate(path), context.progress()).await?;
     let name = rows.source_name.clone().unwrap_or_else(|| path.input_name());
     let mut schema = schema.into_iter();
@@ -181,7 +206,7 @@ async fn prepare(
             }
             checked.keys = keys;
         }
-        Ok((job, file, checked))
+        Ok(Prepared { empty_keys: EmptyKeys::new(&checked), job, file, checked })
     });
     checked.await?
 }

@@ -125,8 +125,9 @@ impl Subject<'_> {
                 return None;
             }
         } else if let Some(first) = found.codes.any() {
+            let mixed = if found.oversized.count > 0 { " --mixed" } else { "" };
             format!(
-                "{}, which a number would not keep as it is; use {numeric} to convert it",
+                "{}, which a number would not keep as it is; use {numeric}{mixed} to convert it",
                 has(first)
             )
         } else if let Some((text, line)) = found.commas.first.as_ref().filter(|_| found.has_lists) {

@@ -80,6 +80,8 @@ pub(crate) struct ColumnStats {
     pub(crate) values: usize,
     pub(crate) numbers: usize,
     pub(crate) blobs: usize,
+    /// Empty strings, unless the file is typed.
+    pub(crate) empty: Tally,
     /// Strings that are not numbers.
     pub(crate) strings: Tally,
     /// The number of strings that are numbers with a currency or percent sign, up to the first that is not.
@@ -145,6 +147,7 @@ impl ColumnStats {
                 self.note_string(&String::from_utf8_lossy(text), line);
             }
             // An empty value in a file that quotes everything. It becomes NULL in a numeric column.
+            Value::Text(text) if text.is_empty() => return self.empty.add("", line),
             Value::Text(text) if text.trim_ascii().is_empty() => return,
             Value::Text(text) => self.note_text(&String::from_utf8_lossy(text), line),
         }
@@ -164,7 +167,7 @@ impl ColumnStats {
         if exact::is_escaped(text) {
             self.escaped.add(text, line);
         }
-        if text.len() == 1 && truth(text.as_bytes()).is_some() {
+        if matches!(text, "t" | "f" | "T" | "F") {
             self.truth_letters.add(text, line);
         }
         if postgres_bytes(text.as_bytes()).is_some() {
@@ -299,16 +302,14 @@ impl ColumnStats {
     }
 }
 
-/// Parses `true` and `false`, and PostgreSQL's `t` and `f`.
+/// Parses the usual words and letters for true and false, in any case.
 pub(crate) fn truth(text: &[u8]) -> Option<bool> {
-    match text {
-        [b't' | b'T', rest @ ..] if rest.is_empty() || rest.eq_ignore_ascii_case(b"rue") => {
-            Some(true)
-        }
-        [b'f' | b'F', rest @ ..] if rest.is_empty() || rest.eq_ignore_ascii_case(b"alse") => {
-            Some(false)
-        }
-        _ => None,
+    let is_among =
+        |words: [&str; 5]| words.iter().any(|word| text.eq_ignore_ascii_case(word.as_bytes()));
+    if is_among(["true", "t", "yes", "y", "on"]) {
+        Some(true)
+    } else {
+        is_among(["false", "f", "no", "n", "off"]).then_some(false)
     }
 }
 

@@ -12,6 +12,7 @@ use rq_rows::{
     number::{self, Mark},
 };
 use rq_sql::quote_identifier;
+use rq_text::command_line;
 
 use crate::{
     cli::{self, ColumnType},
@@ -52,7 +53,7 @@ pub(crate) enum Kind {
     Numeric,
     /// Like `Numeric`, but the numbers are floating-point.
     Real,
-    /// `true` and `false`, and PostgreSQL's `t` and `f`, become 1 and 0, in any case.
+    /// Words such as `true` and `no` become 1 and 0.
     Truth,
     /// Dates and times get a spelling that SQLite reads.
     Date,
@@ -83,6 +84,34 @@ impl Kind {
     }
 }
 
+/// Which whole numbers a column holds exactly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Precision {
+    /// All: it does not convert them, or the user has accepted the rounding.
+    Unlimited,
+    /// Those of 64 bits. Larger ones become floating-point.
+    Integer,
+    /// Those that floating-point holds.
+    Real,
+}
+
+impl Precision {
+    /// Follows SQLite's affinity rules, by which an unknown type such as `UUID` is numeric too.
+    fn of(type_name: &str) -> Self {
+        let upper = type_name.to_uppercase();
+        let has = |parts: &[&str]| parts.iter().any(|part| upper.contains(part));
+        if has(&["INT"]) {
+            Self::Integer
+        } else if has(&["CHAR", "CLOB", "TEXT", "BLOB"]) || upper.is_empty() || upper == ANY {
+            Self::Unlimited
+        } else if has(&["REAL", "FLOA", "DOUB"]) {
+            Self::Real
+        } else {
+            Self::Integer
+        }
+    }
+}
+
 /// What determines how a column's values are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
@@ -96,12 +125,16 @@ pub(crate) enum Origin {
 
 /// A column of the target table.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is independent of the others")]
 pub(crate) struct Column {
     pub(crate) name: String,
     /// Its declared type.
     pub(crate) type_name: String,
     pub(crate) kind: Kind,
     pub(crate) origin: Origin,
+    precision: Precision,
+    /// Whether an empty string is NULL, because it would be a foreign key without a parent.
+    pub(crate) nulls_empty: bool,
     /// Whether it is declared as BLOB.
     holds_blobs: bool,
     /// Whether PostgreSQL's notation for bytes, such as `\x00ff`, becomes a BLOB.
@@ -142,6 +175,8 @@ impl Column {
         Self {
             name,
             kind: Kind::of(&type_name),
+            precision: Precision::of(&type_name),
+            nulls_empty: false,
             type_name,
             origin,
             holds_blobs,
@@ -156,6 +191,10 @@ impl Column {
         if !type_name.eq_ignore_ascii_case(ANY) {
             let mut column = Self::new(name.to_owned(), type_name.to_owned(), Origin::Chosen);
             column.decodes_bytes &= !is_typed;
+            // Whoever asks for floating-point accepts its rounding.
+            if column.kind == Kind::Real {
+                column.precision = Precision::Unlimited;
+            }
             return column;
         }
         let kind = if is_typed { Kind::Plain } else { Kind::Any };
@@ -177,6 +216,39 @@ impl Column {
         let upper = self.type_name.to_uppercase();
         let is_text = ["CHAR", "CLOB", "TEXT"].iter().any(|part| upper.contains(part));
         self.origin == Origin::Inferred || is_text && self.kind == Kind::Plain
+    }
+
+    /// Whether it is declared as a time without a date.
+    pub(crate) fn is_time_of_day(&self) -> bool {
+        let upper = self.type_name.to_uppercase();
+        upper.starts_with("TIME") && !upper.starts_with("TIMESTAMP")
+    }
+
+    /// Returns the digits of a whole number that the column would round.
+    pub(crate) fn rounded_whole(&self, value: &Value, mark: Mark) -> Option<String> {
+        let number = match value {
+            _ if self.precision == Precision::Unlimited || self.origin == Origin::Inferred => {
+                return None;
+            }
+            Value::Integer(integer) if self.precision == Precision::Real => integer.to_string(),
+            Value::Text(text) if text.len() > SHORT_REAL_BYTES => {
+                let text = str::from_utf8(text).ok()?.trim();
+                if self.is_numeric() {
+                    number::read(text)?.with(mark)?.to_owned()
+                } else {
+                    text.to_owned()
+                }
+            }
+            _ => return None,
+        };
+
+        // With a decimal point, even a number of 64 bits passes through floating-point.
+        if self.precision == Precision::Integer && number.parse::<i64>().is_ok() {
+            return None;
+        }
+        let (whole, places) = number.split_once('.').unwrap_or((&number, ""));
+        let is_whole = !whole.contains(['e', 'E']) && places.bytes().all(|digit| digit == b'0');
+        (is_whole && number::is_rounded(whole)).then(|| whole.to_owned())
     }
 
     /// Sets how it reads dates, if it is a date or time column.
@@ -223,6 +295,15 @@ impl Column {
         let is_blank = matches!(&value, Value::Text(text) if text.trim_ascii().is_empty());
         if is_blank && self.rejects_text() {
             return Ok(Value::Null);
+        }
+        if self.nulls_empty && matches!(&value, Value::Text(text) if text.is_empty()) {
+            return Ok(Value::Null);
+        }
+        if !is_mixed && let Some(number) = self.rounded_whole(&value, mark) {
+            return Err(format!(
+                "column {}: {number} would be rounded; only a TEXT column keeps all digits, --mixed accepts the rounding",
+                self.name
+            ));
         }
         if self.kind == Kind::Date {
             return self.dates.convert(value).or_else(|value| self.unreadable(value, is_mixed));
@@ -282,16 +363,25 @@ impl Column {
             Value::Integer(integer) if !is_mixed => integer.to_string(),
             _ => return Ok(value),
         };
+        if self.kind == Kind::Numeric && truth(text.trim().as_bytes()).is_some() {
+            let flag = command_line(&["--type", &format!("{}=BOOLEAN", self.name)]);
+            return Err(format!(
+                "column {}: {text:?} is not a number; {flag} stores such words as 1 and 0, --mixed inserts it as text",
+                self.name
+            ));
+        }
+
+        let effect = if self.kind == Kind::Truth { ", which SQL reads as false" } else { "" };
         let expected = match self.kind {
             Kind::Date => {
                 "a date or time in a known format; --date-format takes its pattern, such as %d.%m.%y, or keep to store \
                  all text as it is"
             }
-            Kind::Truth => "true, false, t, f or a number",
+            Kind::Truth => "true, false, yes, no, on, off, t, f, y, n or a number",
             _ => "a number",
         };
         Err(format!(
-            "column {}: {text:?} is not {expected}; --null {text:?} treats it as NULL, --mixed inserts it as text",
+            "column {}: {text:?} is not {expected}; --null {text:?} treats it as NULL, --mixed inserts it as text{effect}",
             self.name
         ))
     }
@@ -360,6 +450,7 @@ impl Table {
             // Both text columns and date columns can hold dates and other text.
             let kinds = [new.kind, Kind::of(&old.type_name)];
             let fits = kinds[0] == kinds[1]
+                || kinds == [Kind::Truth, Kind::Numeric]
                 || kinds.iter().all(|kind| matches!(kind, Kind::Plain | Kind::Date));
             if !takes_any && (new.type_name.is_empty() || !fits) {
                 return Err(format!(
@@ -368,7 +459,8 @@ impl Table {
                 ));
             }
             let new = new.with_dates(self.date_formats.as_ref());
-            self.columns[index] = Column { type_name: old.type_name.clone(), ..new };
+            let precision = if takes_any { new.precision } else { old.precision };
+            self.columns[index] = Column { type_name: old.type_name.clone(), precision, ..new };
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use std::{ops::Range, str::FromStr};
 
 use jiff::{
-    Timestamp,
+    SignedDuration, Timestamp, civil,
     fmt::strtime::{self, BrokenDownTime},
     tz::TimeZone,
 };
@@ -40,6 +40,8 @@ const TIMES: [&str; 4] = ["%H:%M:%S%.f", "%H:%M", "%I:%M:%S%.f %p", "%I:%M %p"];
 pub enum DateFormat {
     /// Their text is stored as it is.
     Keep,
+    /// They are Excel's serial numbers.
+    Excel,
     /// They match this pattern of `strptime`.
     Pattern(String),
 }
@@ -51,12 +53,15 @@ impl FromStr for DateFormat {
         if text == "keep" {
             return Ok(Self::Keep);
         }
+        if text == "excel" {
+            return Ok(Self::Excel);
+        }
 
         // A usable pattern reads what it writes.
         let sample = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
         match strtime::format(text, &sample).ok().and_then(|written| convert(text, &written)) {
             Some(_) => Ok(Self::Pattern(text.to_owned())),
-            None => Err("expected keep, or the pattern of a whole date or time, such as %d/%m/%Y or '%m/%d/%y %I:%M %p'".to_owned()),
+            None => Err("expected keep, excel, or the pattern of a whole date or time, such as %d/%m/%Y or '%m/%d/%y %I:%M %p'".to_owned()),
         }
     }
 }
@@ -104,7 +109,7 @@ pub fn read(text: &str) -> Option<Reading> {
 /// Converts a text that matches a pattern. A time may follow, if the pattern has none.
 pub fn convert(pattern: &str, text: &str) -> Option<String> {
     let text = text.trim();
-    let (parsed, length) = BrokenDownTime::parse_prefix(pattern, text).ok()?;
+    let (mut parsed, length) = BrokenDownTime::parse_prefix(pattern, text).ok()?;
     let (matched, rest) = text.split_at_checked(length)?;
 
     // `%Y` would take the 24 of 31.01.24 for the year 24.
@@ -112,10 +117,44 @@ pub fn convert(pattern: &str, text: &str) -> Option<String> {
         return None;
     }
     if rest.is_empty() {
+        if is_month_or_year(pattern) {
+            parsed.set_month(parsed.month().or(Some(1))).ok()?;
+            parsed.set_day(Some(1)).ok()?;
+        }
         return spell(&parsed);
     }
     let time = rest.strip_prefix([' ', ',', 'T'])?;
     if parsed.hour().is_some() { None } else { with_time(parsed, time.trim_start()) }
+}
+
+/// Whether a pattern has a year, and nothing finer than a month. Its values mean their first day.
+fn is_month_or_year(pattern: &str) -> bool {
+    pattern.contains("%Y")
+        && pattern.split('%').skip(1).all(|field| field.starts_with(['Y', 'm', 'b', 'B']))
+}
+
+/// Converts a serial number of Excel's 1900 date system, to the nearest second. One below 1 is a time of day. Numbers as
+/// large as Julian days are not converted, except for 9999-12-31.
+pub fn from_excel(serial: f64) -> Option<String> {
+    const LAST_DAY: f64 = 2_958_465.0;
+    const SECONDS_PER_DAY: f64 = 86_400.0;
+
+    // Excel counts a 29 February 1900 as day 60.
+    let days = match serial {
+        1.0..60.0 => serial + 1.0,
+        0.0..1.0 | 61.0..1e6 => serial,
+        _ if (LAST_DAY..LAST_DAY + 1.0).contains(&serial) => serial,
+        _ => return None,
+    };
+    let elapsed = SignedDuration::from_secs_f64((days * SECONDS_PER_DAY).round());
+    let moment = civil::datetime(1899, 12, 30, 0, 0, 0, 0).checked_add(elapsed).ok()?;
+    Some(if serial < 1.0 {
+        moment.time().to_string()
+    } else if serial.fract() == 0.0 {
+        moment.date().to_string()
+    } else {
+        format!("{} {}", moment.date(), moment.time())
+    })
 }
 
 /// Adds a time, which may have an offset from UTC, to a date, and returns them in SQLite's spelling.
