@@ -39,6 +39,8 @@ const PROLOGUES: &[(&str, &str)] = &[
     // The authorizer sees every call and every scan, whatever part of the schema it comes from.
     ("sqlite3VdbeAddFunctionCall", "sqlite3AuthCheck(pParse, RQ_CALL, pFunc->zName, 0, 0);"),
     ("whereLoopAddVirtual", "if( rq_authorize_scan(pBuilder) ) return SQLITE_AUTH;"),
+    // It sees only the used columns of a join in parentheses (`src/c/nested_joins.c`).
+    ("sqlite3AuthRead", "if( rq_authorize_nested_read(pParse, pExpr, pTabList) ) return;"),
     // The check of a foreign key is not a search (`src/c/searches.c`).
     ("fkLookupParent", "RQ_COMPILES_CONSTRAINT;"),
     ("fkScanChildren", "RQ_COMPILES_CONSTRAINT;"),
@@ -197,6 +199,10 @@ const FILE_CHECK: &[(&str, &str)] = &[(
       && sqlite3_get_clientdata(db, \"rq_skips_row_checks\") ) continue;\n        if( HasRowid(pTab) ){",
 )];
 
+/// Texts that are replaced, so that a nested join reads only its used columns (`hooks::defer_nested_reads`).
+const NESTED_JOINS: &[(&str, &str)] =
+    &[("sqlite3ResolveExprListNames(&sNC, p->pEList)", "rq_resolve_results(&sNC, p)")];
+
 /// Texts that are replaced, so that a script has the effect that it has on a connection of its own.
 const SCRIPTS: &[(&str, &str)] = &[
     ("\nstruct sqlite3 {", "\nstruct sqlite3 { u8 rq_skips_key_checks, rq_requires_insert;"),
@@ -321,6 +327,7 @@ pub(crate) fn apply(mut source: String) -> String {
         WAL_IO,
         WHOLE_CHECKPOINTS,
         FILE_CHECK,
+        NESTED_JOINS,
         SCRIPTS,
         OLDER_RULES,
         charges::REPLACEMENTS,

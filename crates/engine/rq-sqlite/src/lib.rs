@@ -150,7 +150,7 @@ pub use copy::script::{ScriptError, run_script, run_script_within};
 pub use copy::stored_state::stored_state;
 pub use copy::survey::{
     TableRows, check_file, checkpoint_file, count_rows, count_rows_of, examine_file,
-    list_definitions,
+    list_definitions, query_file,
 };
 pub use database::interrupted::{FileIdMismatch, repair_interrupted_replacement};
 pub use database::replace::{Arrival, ReplaceError, ReplaceReport, Replacer};
@@ -176,6 +176,7 @@ pub use file::page_set::PageSet;
 pub use file::skips::Skips;
 pub use file::state::{MaintenanceTimes, StoredState};
 pub use file::sums::{ChangedPage, Sums, canonical, lock_page};
+pub use grants::{GrantTarget, GrantTargets, SchemaNames};
 pub use ids::order::OrderViolation;
 pub use ids::{IdFloor, IdRange, reservations::IdReservations};
 pub use library::compile_options::sqlite_version;

@@ -67,7 +67,15 @@ static int rq_refuse_missing_rowid(struct sqlite3_context *context);
 struct WhereLoopBuilder;
 static int rq_authorize_scan(struct WhereLoopBuilder *builder);
 
+/* The reads of joins in parentheses (nested_joins.c). */
+struct Expr;
+struct NameContext;
 struct Parse;
+struct Select;
+struct SrcList;
+static int rq_resolve_results(struct NameContext *context, struct Select *select);
+static int rq_authorize_nested_read(struct Parse *parse, struct Expr *column, struct SrcList *sources);
+
 static void rq_rename_in_two_passes(struct Parse *parse, int database, const char *from, const char *to);
 
 /* Additional operations of the pre-update hook, as in apply/changes.rs. */

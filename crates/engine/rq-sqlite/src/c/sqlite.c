@@ -11,6 +11,7 @@
 #include "fixes.c"
 #include "history.c"
 #include "ids.c"
+#include "nested_joins.c"
 #include "pages.c"
 #include "searches.c"
 #include "space.c"

@@ -82,6 +82,15 @@ pub(crate) fn skip_row_checks(connection: &Connection) -> Result<(), SqliteError
     attach_to_connection(connection, c"rq_skips_row_checks", true).map(drop)
 }
 
+/// Makes the authorizer see only those columns of a join in parentheses, or after `UPDATE … FROM`,
+/// that the statement uses. SQLite reports all of them.
+///
+/// # Errors
+/// SQLite is out of memory.
+pub(crate) fn defer_nested_reads(connection: &Connection) -> Result<(), SqliteError> {
+    attach_to_connection(connection, c"rq_defers_nested_reads", true).map(drop)
+}
+
 /// Makes the connection the owner of `value`, and drops the previous value of this name.
 fn attach_to_connection<T>(
     connection: &Connection,

@@ -47,6 +47,8 @@ pub(super) struct Judge {
     columns: HashMap<String, BTreeSet<String>>,
     /// Whether the user's text may name the rowid as `oid` or `_rowid_`.
     pub(super) has_rowid_alias: bool,
+    /// Whether the last statement has a recursive CTE.
+    pub(super) is_recursive: bool,
     /// For the user's statement that is being compiled: the privileges by which it writes to each
     /// table, or the first refusal. `None` while the model is being built.
     verdict: Option<Result<WrittenTables, String>>,
@@ -66,6 +68,7 @@ impl Judge {
             enforces_foreign_keys,
             columns: HashMap::new(),
             has_rowid_alias: false,
+            is_recursive: false,
             verdict: None,
         }
     }
@@ -86,6 +89,7 @@ impl Judge {
 
     /// Begins to judge a statement.
     pub(super) fn begin(&mut self) {
+        self.is_recursive = false;
         self.verdict = Some(Ok(WrittenTables::new()));
     }
 
@@ -113,10 +117,13 @@ impl Judge {
 
     fn judge(&mut self, action: AuthAction<'_>) -> Result<(), String> {
         match action {
-            AuthAction::Select
-            | AuthAction::Recursive
-            | AuthAction::Transaction { .. }
-            | AuthAction::Savepoint { .. } => Ok(()),
+            AuthAction::Recursive => {
+                self.is_recursive = true;
+                Ok(())
+            }
+            AuthAction::Select | AuthAction::Transaction { .. } | AuthAction::Savepoint { .. } => {
+                Ok(())
+            }
             // The calls of the statement itself are also reported as `Function`. The others belong to the schema.
             AuthAction::Unknown { code: hooks::CALL, .. } => Ok(()),
             AuthAction::Unknown { code: hooks::SCAN, arg2: Some(table), .. } => {

@@ -1,8 +1,11 @@
 //! Reads the definitions of the real schema, and notices when they change.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
-use rq_sql::token::tokens;
+use rq_sql::token::{TokenKind, tokens};
 use rusqlite::Connection;
 
 use super::GrantChecker;
@@ -15,6 +18,18 @@ pub(crate) struct Catalog {
     tables: HashMap<String, Table>,
     /// The length of the longest name. No longer token needs to be looked up.
     name_bytes_max: usize,
+    pub(crate) names: SchemaNames,
+}
+
+/// The words in the definitions of a schema, which include the names of all tables and columns.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SchemaNames(Arc<HashSet<String>>);
+
+impl SchemaNames {
+    /// Whether a definition has this word, in any ASCII case.
+    pub fn contains(&self, name: &str) -> bool {
+        self.0.contains(&name.to_ascii_lowercase())
+    }
 }
 
 /// A table or a view.
@@ -44,7 +59,7 @@ pub(crate) struct CatalogReader {
 }
 
 impl Catalog {
-    fn read(connection: &Connection) -> Result<Self, SqliteError> {
+    pub(super) fn read(connection: &Connection) -> Result<Self, SqliteError> {
         // The tables come first, so that their indexes and triggers find them.
         let mut query = connection.prepare(
             "SELECT type, tbl_name, sql, rootpage IS 0 FROM main.sqlite_schema \
@@ -75,7 +90,15 @@ impl Catalog {
         }
 
         let name_bytes_max = tables.keys().map(String::len).max().unwrap_or_default();
-        Ok(Self { tables, name_bytes_max })
+        let words = tables.values().flat_map(|table| tokens(&table.definition));
+        let names = words.filter(|it| it.kind != TokenKind::String).filter_map(|it| it.name());
+        let names = SchemaNames(Arc::new(names.map(|name| name.to_ascii_lowercase()).collect()));
+        Ok(Self { tables, name_bytes_max, names })
+    }
+
+    /// All tables and views, with their names in lower case.
+    pub(super) fn tables(&self) -> impl Iterator<Item = (&str, &Table)> {
+        self.tables.iter().map(|(name, table)| (name.as_str(), table))
     }
 
     /// The table with this name, which is in lower case.

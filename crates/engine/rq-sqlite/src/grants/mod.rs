@@ -3,7 +3,8 @@
 //! SQLite's authorizer cannot do that on the real schema. It reports what views, triggers and
 //! cascades do as if the user did it, and takes a CTE for the view of the same name. So each
 //! statement is compiled on a `model`, in which every reported action is the user's own, and
-//! `actions` judges those. `text` has the rules for what the authorizer does not report at all.
+//! `actions` judges those. `text` has the rules for what the authorizer does not report at all, and
+//! `views` those for a view that hides rows.
 //!
 //! **A statement runs only on the schema on which it was checked.** After `ADD COLUMN`, the same
 //! text can read another column. A read keeps its snapshot from the check to its end (`catalog`).
@@ -13,10 +14,13 @@
 
 mod actions;
 mod catalog;
+mod clauses;
 mod model;
+mod targets;
 #[cfg(test)]
 mod tests;
 mod text;
+mod views;
 
 use std::{
     collections::VecDeque,
@@ -26,8 +30,15 @@ use std::{
 use rq_sql::{ErrorKind, Origin, SqlError, grants::TableGrants, messages::NotAuthorized};
 use rq_sync::lock;
 
-pub(crate) use self::catalog::{Catalog, CatalogReader};
 use self::model::Model;
+pub use self::{
+    catalog::SchemaNames,
+    targets::{GrantTarget, GrantTargets},
+};
+pub(crate) use self::{
+    catalog::{Catalog, CatalogReader},
+    targets::grant_targets,
+};
 use crate::entry::SessionState;
 
 /// How many idle models are kept. Users with the same grants share theirs.

@@ -23,6 +23,7 @@ use super::{
     actions::{Judge, is_internal, missing_table},
     catalog::{Table, TableKind},
     refusal, text,
+    views::ViewGuard,
 };
 use crate::{
     connection::{self, hooks, name_at, placeholders::with_placeholders},
@@ -47,6 +48,7 @@ pub(super) struct Model {
     added: HashSet<String>,
     /// Why some of them could not be created, such as a view of a table that was dropped.
     failures: HashMap<String, String>,
+    views: ViewGuard,
     is_intact: bool,
 }
 
@@ -58,6 +60,7 @@ impl Model {
     ) -> Result<Self, SqliteError> {
         let judge = Arc::new(Mutex::new(Judge::new(catalog, grants, enforces_foreign_keys)));
         let mut connection = connection::open_in_memory()?;
+        hooks::defer_nested_reads(&connection)?;
         let authorizer = Arc::clone(&judge);
         hooks::set_authorizer(&mut connection, move |context| {
             lock(&authorizer).authorize(context.action)
@@ -71,6 +74,7 @@ impl Model {
             judge,
             added: HashSet::new(),
             failures: HashMap::new(),
+            views: ViewGuard::default(),
             is_intact: true,
         })
     }
@@ -143,7 +147,11 @@ impl Model {
             return Err(refusal(text::FOREIGN_KEYS_STAY_ON));
         }
         if compiled.statement.is_some() {
-            text::check(&judge, &rest[..compiled.tail], &written_tables)
+            let sql = &rest[..compiled.tail];
+            text::check(&judge, sql, &written_tables)
+                .and_then(|()| {
+                    self.views.check(&self.catalog, &self.grants, sql, judge.is_recursive)
+                })
                 .map_err(|reason| refusal(&reason))?;
         }
         Ok(compiled.tail)
@@ -217,8 +225,8 @@ impl Model {
     }
 }
 
-/// The columns of a view. SQLite derives them in another empty database, which has all that the view names.
-fn view_columns(catalog: &Catalog, view: &str) -> Result<Vec<String>, SqliteError> {
+/// The columns of a view or table. SQLite derives them in another empty database, which has all that the view names.
+pub(super) fn view_columns(catalog: &Catalog, view: &str) -> Result<Vec<String>, SqliteError> {
     let mut needed = HashMap::new();
     let mut pending = vec![view];
     while let Some(name) = pending.pop() {
@@ -252,7 +260,7 @@ fn view_columns(catalog: &Catalog, view: &str) -> Result<Vec<String>, SqliteErro
 }
 
 /// The columns of a table, hidden ones included; none if there is no such table.
-fn columns_of(connection: &Connection, table: &str) -> Result<Vec<String>, SqliteError> {
+pub(super) fn columns_of(connection: &Connection, table: &str) -> Result<Vec<String>, SqliteError> {
     let mut query =
         connection.prepare(&format!("PRAGMA table_xinfo({})", quote_identifier(table)))?;
     Ok(query.query_map([], |row| name_at(row, 1))?.collect::<Result<_, _>>()?)

@@ -216,7 +216,8 @@ const GRAMMAR: &[(&str, &str)] = &[
         "$statement",
         "$query|$query|WITH $table AS ( $query ) $query|$verb INTO $table ( $column ) $query $upsert $returning|\
          UPDATE $or $table SET $column = $value $where $returning|DELETE FROM $table $where $returning|\
-         UPDATE $table SET $column = $value FROM $source AS other $where",
+         UPDATE $table SET $column = $value FROM $source AS other $where|\
+         UPDATE $table SET $column = $value FROM $source AS other $join $source AS b $where",
     ),
     (
         "$query",
@@ -226,7 +227,8 @@ const GRAMMAR: &[(&str, &str)] = &[
     (
         "$from",
         "$source|$source|$source $join $source AS b USING ( $column )|$source NATURAL $join $source AS b|\
-         $source $join $source AS b ON $value",
+         $source $join $source AS b ON $value|$source $join ( $source AS c $join $source AS b ON $value ) ON $value|\
+         ( $source AS c $join $source AS d USING ( $column ) ) AS b",
     ),
     ("$source", "$table|$table|$table|main. $table|( $query )|( SELECT $literal AS $column )"),
     ("$join", "JOIN|LEFT JOIN|FULL JOIN"),

@@ -9,7 +9,10 @@ use rq_sql::{
     token::{Token, TokenKind, tokens},
 };
 
-use super::actions::{Judge, WrittenTables};
+use super::{
+    actions::{Judge, WrittenTables},
+    catalog::TableKind,
+};
 use crate::statement::pragma::{self, is_true};
 
 pub(super) const ONLY_ROWS: &str =
@@ -86,6 +89,9 @@ pub(super) fn check_pragma(
         ("foreign_keys" | "defer_foreign_keys", Some(_)) => true,
         ("journal_mode", Some(value)) => value.eq_ignore_ascii_case("wal"),
         ("query_only", Some(value)) => !is_true(value),
+        (name, _) if let Some(initial) = pragma::initial_value(name) => {
+            value.is_none_or(|value| is_same_setting(value, initial))
+        }
         (name, Some(_)) => is_listed(DESCRIBING_PRAGMAS, name) || pragma::is_ignored(name),
         (name, None) => is_readable_pragma(name) || pragma::is_ignored(name),
     };
@@ -93,6 +99,16 @@ pub(super) fn check_pragma(
         return Ok(());
     }
     Err(beyond_grants(&format!("PRAGMA {name}")))
+}
+
+/// Whether the value of a PRAGMA is a spelling of the value with which each request starts.
+fn is_same_setting(value: &str, initial: &str) -> bool {
+    let spellings = match initial {
+        "0" => "0 off no false",
+        "1" => "1 on yes true",
+        other => other,
+    };
+    is_listed(spellings, &value.to_ascii_lowercase())
 }
 
 /// The refusal of a table, function or PRAGMA for which there is no grant.
@@ -115,6 +131,7 @@ pub(super) fn check(judge: &Judge, sql: &str, written: &WrittenTables) -> Result
         return Err(ONLY_ROWS.to_owned());
     }
     check_joins(judge, sql)?;
+    check_numbered_rowids(judge, sql)?;
     for (table, _) in written.iter().filter(|(_, privilege)| *privilege != Privilege::Delete) {
         check_conflict_resolution(judge, sql, table)?;
     }
@@ -152,6 +169,26 @@ fn check_joins(judge: &Judge, sql: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// Refuses the names such as `_ROWID_:1` that SQLite gives to the rowids of a join in parentheses.
+/// A view has a rowid only in the model, so the number would mean another table in the real schema.
+fn check_numbered_rowids(judge: &Judge, sql: &str) -> Result<(), String> {
+    let is_view =
+        |name: &&str| judge.catalog.table(name).is_some_and(|it| it.kind == TableKind::View);
+    let is_numbered_rowid = |word: Token<'_>| {
+        let name = word.name().unwrap_or_default().to_ascii_lowercase();
+        name.split_once(':').is_some_and(|(name, number)| {
+            is_listed("_rowid_ rowid oid", name) && number.parse::<u32>().is_ok()
+        })
+    };
+    if sql.contains(':')
+        && words(sql).any(is_numbered_rowid)
+        && let Some(view) = judge.catalog.named_in(sql).find(is_view)
+    {
+        return Err(format!("the view {view} has no rowid"));
+    }
+    Ok(())
+}
+
 /// Checks how an insert or update of a table resolves conflicts. `REPLACE` deletes rows without
 /// reporting that. Any `OR` clause also applies within triggers, where it can defeat a constraint.
 fn check_conflict_resolution(judge: &Judge, sql: &str, name: &str) -> Result<(), String> {
@@ -178,7 +215,7 @@ fn check_conflict_resolution(judge: &Judge, sql: &str, name: &str) -> Result<(),
 }
 
 /// Whether a text has the word `REPLACE`, other than as a function.
-fn has_replace(sql: &str) -> bool {
+pub(super) fn has_replace(sql: &str) -> bool {
     let following = words(sql).skip(1).map(|word| Some(word.kind)).chain([None]);
     mentions(sql, "replace")
         && words(sql)
@@ -217,6 +254,6 @@ fn words(sql: &str) -> impl Iterator<Item = Token<'_>> {
     tokens(sql).filter(Token::is_significant)
 }
 
-fn is_listed(list: &str, name: &str) -> bool {
+pub(super) fn is_listed(list: &str, name: &str) -> bool {
     list.split(' ').any(|known| known == name)
 }

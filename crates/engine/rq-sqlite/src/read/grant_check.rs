@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     entry::SessionState,
-    grants::Catalog,
+    grants::{Catalog, SchemaNames},
     memory::{Account, Charge},
 };
 
@@ -41,6 +41,11 @@ impl Readers {
     /// [`QueryError::Refused`].
     pub fn screen(&self, sql: &str) -> Result<(), QueryError> {
         self.grant_checker().screen(sql).map_err(QueryError::Refused)
+    }
+
+    /// The names in the last committed schema; none if it cannot be read. Never waits for the pool.
+    pub fn schema_names(&self) -> SchemaNames {
+        self.committed_catalog().map(|catalog| catalog.names.clone()).unwrap_or_default()
     }
 
     fn committed_catalog(&self) -> Result<Arc<Catalog>, PageReadError> {

@@ -235,6 +235,17 @@ pub(crate) fn is_ignored(name: &str) -> bool {
     })
 }
 
+/// The value with which each request starts, for a setting of the connection that no flag of the
+/// node changes. The name and the value are in lower case.
+pub(crate) fn initial_value(name: &str) -> Option<&'static str> {
+    match TABLE.iter().find(|(known, _)| *known == name)? {
+        (_, PragmaKind::Alters(initial)) => Some(initial),
+        ("case_sensitive_like" | "writable_schema", _) => Some("0"),
+        ("locking_mode", _) => Some("normal"),
+        _ => None,
+    }
+}
+
 /// Whether `PRAGMA name = value` changes a setting that lasts until the request ends.
 pub fn ends_with_request(name: &str) -> bool {
     let mut known = TABLE.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));

@@ -100,6 +100,17 @@ pub struct Violation {
 }
 
 impl Comparison {
+    /// Describes the tables and views before and after, as far as they matter to grants.
+    ///
+    /// # Errors
+    /// A schema cannot be read.
+    pub fn grant_targets(&self) -> Result<[crate::GrantTargets; 2], DiffError> {
+        let [before, after] = [&self.before, &self.after].map(|file| {
+            crate::grants::grant_targets(&file.connection).map_err(|it| DiffError::Read(it.message))
+        });
+        Ok([before?, after?])
+    }
+
     /// Examines the result of [`Self::compare`].
     ///
     /// # Errors
