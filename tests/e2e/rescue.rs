@@ -118,7 +118,7 @@ fn an_entry_that_crashes_every_start_can_be_skipped() {
     files().iter().for_each(|path| fs::remove_file(path).unwrap());
     before.iter().for_each(|(bytes, path)| fs::write(path, bytes).unwrap());
     let (code, _, stderr) = rqctl(&[], &void);
-    assert!(code == 11 && stderr.contains("(INSERT INTO t VALUES (7))"), "{code}: {stderr}");
+    assert!(code == 11 && stderr.contains("(INSERT INTO t VALUES (?))"), "{code}: {stderr}");
     let found = data(&[], &["recover", "inspect", path, rqd[0], rqd[1]]);
     let entry = found[0]["next_entry"]["id"].as_str().unwrap();
     let done = data(&[], &[&void[..], &["--entry", entry, "--confirm", entry]].concat());

@@ -412,7 +412,10 @@ impl Worker {
             }
             self.metrics.queued_dropped.increment();
             let (sequence, statements) = (item.sequence, item.statements.len());
-            if is_clients_fault(error) {
+            let is_clients_fault = is_clients_fault(error);
+            let error = error.to_string();
+            if is_clients_fault {
+                let error = without_quotation(&error);
                 tracing::warn!(
                     "queued write {sequence} was dropped (statements: {statements}): {error}"
                 );
@@ -524,6 +527,7 @@ impl Worker {
         if let Some(first) = failures.next() {
             let count = failures.count() + 1;
             self.metrics.queued_statements_failed.add(count as u64);
+            let first = without_quotation(&first);
             tracing::warn!("queued statements failed (count: {count}); the first error: {first}");
         }
     }
@@ -578,6 +582,14 @@ fn common_origin(items: &[QueuedRequest]) -> Option<Origin> {
 /// Whether the same batch may succeed later on this node, without the risk of running twice.
 fn is_transient(error: &Error) -> bool {
     error.is_retryable() && !matches!(error, Error::ShuttingDown | Error::Stopped(_))
+}
+
+/// Replaces what an error quotes with `?`, because SQLite quotes the values that it rejects.
+fn without_quotation(message: &str) -> String {
+    const QUOTES: [char; 2] = ['\'', '"'];
+    let Some(start) = message.find(QUOTES) else { return message.to_owned() };
+    let rest = message[start + 1..].rsplit_once(QUOTES).map_or("", |(_, rest)| rest);
+    format!("{}?{rest}", &message[..start])
 }
 
 /// Whether the request itself is at fault, so that the operator need not act.

@@ -19,6 +19,7 @@ pub(crate) mod options;
 pub(crate) mod protobuf;
 pub(crate) mod read_demand;
 pub(crate) mod request;
+pub(crate) mod shape_text;
 pub(crate) mod sqlite_version;
 pub(crate) mod threads;
 pub(crate) mod voter_disks;

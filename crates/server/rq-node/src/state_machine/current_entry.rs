@@ -9,7 +9,8 @@ use tokio::time::Instant;
 
 use crate::base::{
     command::{Command, tag::Tag},
-    observe::{shape_text::without_values, shapes::abbreviate},
+    observe::shapes::abbreviate,
+    shape_text::without_values,
 };
 
 /// Once an entry has run for this long, the leader keeps new writes out of the log.
@@ -65,7 +66,7 @@ impl CurrentEntry {
         let (_, sql) = self.position.locate(operation)?;
         let first =
             statements(&sql[..sql.floor_char_boundary(READ_BYTES)]).find(|it| !it.is_empty)?;
-        Some(abbreviate(&without_values(first.text)))
+        Some(abbreviate(&without_values(first.text, |_| false)))
     }
 
     /// The tag of the running request.

@@ -148,6 +148,7 @@ impl LowerLayers {
             shapes: Arc::new(Shapes::new(
                 base.options.slow_statement,
                 base.environment.fixed_costs,
+                state.engine.readers.clone(),
             )),
             base: Arc::clone(base),
             state: Arc::clone(state),

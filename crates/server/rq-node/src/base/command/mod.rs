@@ -46,6 +46,7 @@ pub(crate) use self::message::{CellMessage, StatementMessage, ValueMessage};
 use crate::base::{
     command::{message::CommandMessage, step::ReplacementStep, tag::Tag},
     environment::Environment,
+    shape_text::without_values,
     sqlite_version::SqliteVersion,
     write_limits::WriteLimits,
 };
@@ -66,6 +67,8 @@ const COMPRESSION_LEVEL: i32 = 1;
 const PAGES_ALLOWED_MIN: u64 = 256;
 /// Maximum length of a statement in a log line, in characters.
 const EXCERPT_CHARACTERS: usize = 200;
+/// How much of a statement is read for its excerpt.
+const EXCERPT_SOURCE_BYTES: usize = 4096;
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 
@@ -415,7 +418,7 @@ impl Command {
         &self.seed
     }
 
-    /// A summary for log lines: the beginning of the command's first statement, without parameters.
+    /// A summary for log lines: the beginning of the command's first statement, without its values.
     pub(crate) fn excerpt(&self) -> String {
         let statements: Vec<&Statement> = match &self.work {
             Work::Batch(requests) => requests.iter().flat_map(|it| &it.statements).collect(),
@@ -443,6 +446,8 @@ impl Command {
         };
         let mut statements = statements.into_iter();
         let first = statements.next().map_or("", |statement| statement.sql.as_str());
+        let first =
+            without_values(&first[..first.floor_char_boundary(EXCERPT_SOURCE_BYTES)], |_| false);
         let mut excerpt: String = first.chars().take(EXCERPT_CHARACTERS).collect();
         if excerpt.len() < first.len() {
             excerpt.push('…');
@@ -548,7 +553,7 @@ mod tests {
             let request = EntryRequest { mode: Mode::Execute, transaction: false, statements };
             command(Work::Batch(vec![request])).excerpt()
         };
-        assert_eq!(of(&["UPDATE t\n  SET a = 1"]), "UPDATE t SET a = 1");
+        assert_eq!(of(&["UPDATE t\n  SET a = 1"]), "UPDATE t SET a = ?");
         assert_eq!(of(&["BEGIN", "SELECT 1", "COMMIT"]), "BEGIN; and 2 more");
         assert_eq!(of(&[&"é".repeat(300)]), format!("{}…", "é".repeat(200)));
         assert_eq!(of(&[]), "");

@@ -4,6 +4,5 @@ pub(crate) mod clients;
 pub(crate) mod cost;
 pub(crate) mod histogram;
 pub(crate) mod metrics;
-pub(crate) mod shape_text;
 pub(crate) mod shapes;
 pub(crate) mod status;

@@ -1,6 +1,7 @@
 //! Counts how often statements run on this node and how long they take, by their shape: the text without its values.
 
 use std::{
+    cell::LazyCell,
     collections::HashMap,
     sync::{
         Arc, Mutex,
@@ -13,13 +14,11 @@ use rq_sql::{
     Column, End, ErrorKind, ResultSink, SinkError, SqlError, Statement, ValueRef,
     batch::would_help, messages::LoggedError, split::statements,
 };
+use rq_sqlite::Readers;
 use rq_sync::lock;
 
-use super::{
-    cost::{Demand, RecentCost, ShapeCost},
-    shape_text::without_values,
-};
-use crate::base::environment::FixedCosts;
+use super::cost::{Demand, RecentCost, ShapeCost};
+use crate::base::{environment::FixedCosts, shape_text::without_values};
 
 /// Maximum number of distinct shapes. Beyond it, the half with the least total time is evicted.
 const SHAPES_MAX: usize = 1000;
@@ -53,6 +52,8 @@ struct ShapeIndex {
     by_text: HashMap<Box<str>, Arc<Shape>>,
     by_shape: HashMap<Box<str>, Arc<Shape>>,
     fixed_costs: Option<FixedCosts>,
+    /// The database, whose schema tells the names in double quotes from the values.
+    readers: Option<Readers>,
 }
 
 /// The counters of statements that differ only in their values.
@@ -137,8 +138,9 @@ pub(crate) fn explain_step_limit(error: &mut SqlError, can_run_in_batches: impl 
 }
 
 impl Shapes {
-    pub(crate) fn new(slow: Duration, fixed_costs: Option<FixedCosts>) -> Self {
-        let known = Mutex::new(ShapeIndex { fixed_costs, ..ShapeIndex::default() });
+    pub(crate) fn new(slow: Duration, fixed_costs: Option<FixedCosts>, readers: Readers) -> Self {
+        let known =
+            Mutex::new(ShapeIndex { fixed_costs, readers: Some(readers), ..ShapeIndex::default() });
         Self { known, slow, new_shape_cost: RecentCost::default() }
     }
 
@@ -241,7 +243,8 @@ impl Shapes {
     /// Resets the statistics.
     pub(crate) fn forget(&self) {
         let mut known = lock(&self.known);
-        *known = ShapeIndex { fixed_costs: known.fixed_costs, ..ShapeIndex::default() };
+        known.by_text = HashMap::new();
+        known.by_shape = HashMap::new();
     }
 }
 
@@ -251,7 +254,11 @@ impl ShapeIndex {
         if let Some(shape) = self.by_text.get(text) {
             return Arc::clone(shape);
         }
-        let sql = without_values(text);
+        let readers = self.readers.as_ref();
+        let sql = {
+            let names = LazyCell::new(|| readers.map(Readers::schema_names).unwrap_or_default());
+            without_values(text, |name| names.contains(name))
+        };
         if text.starts_with(CONSOLE_MARK) {
             return Shape::new(sql, self.fixed_costs);
         }

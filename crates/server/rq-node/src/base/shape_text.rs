@@ -1,9 +1,39 @@
 //! Removes the values from a statement, and keeps its names and its syntax.
+//!
+//! SQLite reads a token in double quotes as a string if no column has that name. So such a token is
+//! kept only if its place, the rest of the statement or the schema shows that it is a name.
+
+use std::collections::HashSet;
 
 use rq_sql::token::{Token, TokenKind, tokens};
 
-/// After these tokens, a token in double quotes may be meant as a string.
-const COMPARISONS: &[&str] = &["=", "==", "<>", "!="];
+/// After these tokens, SQLite expects a name.
+const BEFORE_NAMES: &[&str] = &[
+    ".",
+    "AS",
+    "COLLATE",
+    "FROM",
+    "JOIN",
+    "INTO",
+    "UPDATE",
+    "SET",
+    "TABLE",
+    "INDEX",
+    "VIEW",
+    "TRIGGER",
+    "EXISTS",
+    "COLUMN",
+    "ADD",
+    "DROP",
+    "RENAME",
+    "TO",
+    "REFERENCES",
+    "CONSTRAINT",
+];
+
+/// The words that can touch the end of a string in valid SQL.
+const AFTER_STRINGS: &[&str] =
+    &["AND", "OR", "AS", "FROM", "WHERE", "THEN", "ELSE", "END", "WHEN", "ORDER", "GROUP", "LIMIT"];
 
 /// The part of a statement that is being read, at one level of parentheses.
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -16,26 +46,40 @@ enum Clause {
     WithinRow,
     /// The list after `IN`.
     List,
-    /// The condition of a join.
-    Join,
+    /// A list whose items each begin with the name of a column, as after `SET` or `INSERT INTO t`.
+    Columns,
     /// A statement that names a savepoint.
     Savepoint,
     #[default]
     Other,
 }
 
-/// Replaces each value, each list of values and the name of each savepoint with `?`.
-pub(crate) fn without_values(sql: &str) -> String {
+/// Replaces each value, each list of values and the name of each savepoint with `?`. `is_in_schema`
+/// is asked about the tokens in double quotes that could be either names or values.
+pub(crate) fn without_values(sql: &str, is_in_schema: impl Fn(&str) -> bool) -> String {
     let tokens: Vec<_> = tokens(sql).filter(Token::is_significant).collect();
+    let positions = (0..tokens.len()).filter(|it| tokens[*it].kind == TokenKind::Quoted);
+    let names: HashSet<_> =
+        positions.filter(|it| has_place_of_name(&tokens, *it)).map(|it| tokens[it].text).collect();
+    let is_known = |token: &Token<'_>| {
+        names.contains(token.text) || token.name().is_some_and(|it| is_in_schema(&it))
+    };
+
     let mut shape = String::with_capacity(sql.len());
     let (mut clause, mut outer_clauses) = (Clause::Other, Vec::new());
     for (position, token) in tokens.iter().enumerate() {
-        let (earlier, next) = (&tokens[..position], tokens.get(position + 1));
+        let earlier = &tokens[..position];
         let previous = earlier.last();
         if previous.is_some_and(|previous| previous.start + previous.text.len() < token.start) {
             shape.push(' ');
+        } else if previous.is_some_and(|previous| previous.kind == TokenKind::String)
+            && token.kind == TokenKind::Word
+            && !is_any(Some(token), AFTER_STRINGS)
+        {
+            // After an apostrophe that was not doubled, the values are outside the quotes.
+            break;
         }
-        if !is_value(token, earlier, next, clause, &shape) {
+        if !is_value(&tokens, position, clause, is_known) {
             shape.push_str(token.text);
         } else if matches!(clause, Clause::Row | Clause::List) {
             push_list_value(&mut shape);
@@ -45,7 +89,7 @@ pub(crate) fn without_values(sql: &str) -> String {
         clause = match token.kind {
             TokenKind::OpenParenthesis => {
                 outer_clauses.push(clause);
-                clause.within_parentheses(previous)
+                clause.within_parentheses(earlier)
             }
             TokenKind::CloseParenthesis => outer_clauses.pop().unwrap_or_default(),
             TokenKind::Semicolon => Clause::Other,
@@ -58,12 +102,17 @@ pub(crate) fn without_values(sql: &str) -> String {
 }
 
 impl Clause {
-    fn within_parentheses(self, previous: Option<&Token<'_>>) -> Self {
+    fn within_parentheses(self, earlier: &[Token<'_>]) -> Self {
+        let before_table = earlier.iter().rev().nth(1);
         match self {
             Self::Values => Self::Row,
             Self::Row | Self::WithinRow => Self::WithinRow,
-            _ if is_any(previous, &["IN"]) => Self::List,
-            Self::Join => Self::Join,
+            _ if is_any(earlier.last(), &["IN"]) => Self::List,
+            _ if is_any(earlier.last(), &["CONFLICT", "USING", "KEY", "UNIQUE"])
+                || is_any(before_table, &["INTO", "TABLE", "REFERENCES"]) =>
+            {
+                Self::Columns
+            }
             _ => Self::Other,
         }
     }
@@ -74,9 +123,10 @@ impl Clause {
             Self::Savepoint
         } else if word.is_word("VALUES") {
             Self::Values
-        } else if word.is_word("ON") {
-            Self::Join
-        } else if self == Self::Values || is_any(Some(word), &["SELECT", "WHERE", "SET", "HAVING"])
+        } else if word.is_word("SET") {
+            Self::Columns
+        } else if self == Self::Values
+            || is_any(Some(word), &["SELECT", "WHERE", "HAVING", "RETURNING", "ORDER"])
         {
             Self::Other
         } else {
@@ -85,33 +135,44 @@ impl Clause {
     }
 }
 
-/// Whether a token is to be hidden. `shape` is the result for the `earlier` tokens.
+/// Whether the token at a position is to be hidden.
 fn is_value(
-    token: &Token<'_>,
-    earlier: &[Token<'_>],
-    next: Option<&Token<'_>>,
+    tokens: &[Token<'_>],
+    position: usize,
     clause: Clause,
-    shape: &str,
+    is_known: impl Fn(&Token<'_>) -> bool,
 ) -> bool {
-    let previous = earlier.last();
-    let is_name = || is_any(previous, &[".", "AS", "COLLATE"]) || is_any(next, &[".", "("]);
+    let token = &tokens[position];
+    let previous = tokens[..position].last();
     match token.kind {
         // A literal that was cut off is an illegal token.
         TokenKind::Illegal | TokenKind::Number | TokenKind::Blob | TokenKind::Variable => true,
-        TokenKind::String => !is_name(),
+        TokenKind::String => {
+            !is_any(previous, &[".", "AS", "COLLATE"])
+                && !is_any(tokens.get(position + 1), &[".", "("])
+        }
         TokenKind::Word | TokenKind::Quoted if clause == Clause::Savepoint => {
             !is_any(Some(token), &["TRANSACTION", "TO", "SAVEPOINT"])
         }
-        // Strings are often written in double quotes, like names. A name shows by being repeated,
-        // as in `SET "n" = "n" + 1`, or by joining another quoted name.
-        TokenKind::Quoted if token.text.starts_with('"') && !is_name() => {
-            let joins_names = clause == Clause::Join
-                && matches!(earlier, [.., left, _] if left.kind == TokenKind::Quoted);
-            matches!(clause, Clause::Row | Clause::WithinRow)
-                || (is_any(previous, COMPARISONS) && !joins_names && !shape.contains(token.text))
+        TokenKind::Quoted
+            if token.text.starts_with('"') && !has_place_of_name(tokens, position) =>
+        {
+            match clause {
+                Clause::Row | Clause::WithinRow => true,
+                Clause::Columns if is_any(previous, &["(", ","]) => false,
+                _ => !is_known(token),
+            }
         }
         _ => false,
     }
+}
+
+/// Whether the neighbors of a token show that it is a name.
+fn has_place_of_name(tokens: &[Token<'_>], position: usize) -> bool {
+    let mut earlier = tokens[..position].iter().rev();
+    let previous = earlier.next();
+    (is_any(previous, BEFORE_NAMES) && !is_any(earlier.next(), &["DISTINCT"]))
+        || is_any(tokens.get(position + 1), &[".", "("])
 }
 
 fn is_any(token: Option<&Token<'_>>, texts: &[&str]) -> bool {
@@ -131,6 +192,10 @@ fn push_list_value(shape: &mut String) {
 mod tests {
     use super::*;
 
+    fn is_in_schema(name: &str) -> bool {
+        ["a", "b", "id", "author_id", "n", "s"].contains(&name)
+    }
+
     #[test]
     fn texts_that_differ_in_values_have_one_shape() {
         for (sql, shape) in [
@@ -148,9 +213,13 @@ mod tests {
                 r#"SAVEPOINT "s1"; ROLLBACK TO SAVEPOINT sa_2; release [3]"#,
                 "SAVEPOINT ?; ROLLBACK TO SAVEPOINT ?; release ?",
             ),
+            (r#"SELECT "x" WHERE "y" < a OR b LIKE "z""#, "SELECT ? WHERE ? < a OR b LIKE ?"),
+            (r#"SELECT f("x") WHERE a IN ("y", "z")"#, "SELECT f(?) WHERE a IN (?)"),
+            (r#"UPDATE t SET a = "x", b = "x""#, "UPDATE t SET a = ?, b = ?"),
+            ("INSERT INTO t VALUES ('O'Brien', 'x')", "INSERT INTO t VALUES (?"),
             ("", ""),
         ] {
-            assert_eq!(without_values(sql), shape, "{sql}");
+            assert_eq!(without_values(sql, is_in_schema), shape, "{sql}");
         }
     }
 
@@ -165,7 +234,7 @@ mod tests {
             "SELECT 't'.'a' AS 'b', release FROM t",
             "ROLLBACK TRANSACTION",
         ] {
-            assert_eq!(without_values(sql), sql);
+            assert_eq!(without_values(sql, is_in_schema), sql);
         }
     }
 }
