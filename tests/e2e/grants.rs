@@ -234,6 +234,206 @@ fn no_statement_reads_a_column_that_is_added_while_it_waits() {
     assert_eq!(admin(&nodes[0], "SELECT group_concat(DISTINCT status) FROM orders"), "public");
 }
 
+/// Gives `till` these grants, and waits until the node has them.
+fn regrant(node: &Node, desk: &Desk, grants: &str) {
+    let digest = || node.get("/status").json()["http"]["users"]["digest"].clone();
+    let former = digest();
+    write_users(desk, grants);
+    wait("the file is not reloaded", || digest() != former);
+}
+
+/// Runs each line as `till`. After ` => ` comes a part of the response; otherwise it has no error.
+#[track_caller]
+fn expect_cases(node: &Node, cases: &str) {
+    let mut wrong = Vec::new();
+    for case in cases.trim().lines().map(str::trim) {
+        let (sql, expected) = case.split_once(" => ").unzip();
+        let text = post(node, TILL, "/db/request", sql.unwrap_or(case)).text();
+        let is_right = expected.map_or(!text.contains(r#""error""#), |it| text.contains(it));
+        if !is_right || text.contains("private") {
+            wrong.push(format!("{case}: {text}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn no_row_that_a_view_hides_affects_an_error() {
+    let (node, desk) = single(&[]);
+    admin(
+        &node,
+        "CREATE TABLE people (id INTEGER PRIMARY KEY, city, email UNIQUE, data);
+         INSERT INTO people VALUES (1, 'Rome', 'private', 'private'), (2, 'Oslo', 'ada', '{\"a\": 1}');
+         CREATE VIEW oslo AS SELECT id, email FROM people WHERE city = 'Oslo';
+         CREATE VIEW nested AS SELECT * FROM oslo;
+         CREATE VIEW safe AS SELECT id, email FROM people WHERE city = 'Oslo' LIMIT -1 OFFSET 0;
+         CREATE VIEW ids AS SELECT id FROM people;
+         CREATE VIEW cheap AS SELECT * FROM products WHERE price < 20;
+         CREATE VIEW parsed (id, a, label) AS SELECT id, data ->> 'a', email || '!' FROM people WHERE city = 'Oslo'",
+    );
+    let views = "select:oslo,select:nested,select:safe,select:ids,select:cheap,select:parsed";
+    regrant(&node, &desk, &format!("{TILL_GRANTS},{views}"));
+    expect_cases(
+        &node,
+        "SELECT * FROM oslo WHERE email > '' AND json_extract('{}', email) => LIMIT -1 OFFSET 0
+         SELECT * FROM main.'nested' WHERE \"json\"(email) => json() could fail
+         SELECT json(email) + random() AS a FROM oslo WHERE a => column a could fail
+         SELECT (SELECT json(email)) 'a:1' FROM oslo WHERE \"a:1\" => could fail
+         SELECT * FROM (SELECT json(email) AS a FROM oslo) WHERE a => json() could fail
+         WITH c AS (SELECT email ->> 'a' AS a FROM oslo) SELECT * FROM c WHERE a => could fail
+         SELECT 1 FROM oslo, json_each WHERE json = email => json_each could fail
+         SELECT 1 FROM oslo JOIN products ON abs(email) => abs() could fail
+         SELECT 1 FROM oslo GROUP BY email HAVING json(email) => json() could fail
+         SELECT 1 FROM oslo WHERE 'a' LIKE 'a' ESCAPE email => ESCAPE could fail
+         SELECT 1 FROM oslo WHERE (SELECT 1 WHERE email > 'p' LIMIT 'x') => LIMIT that is not
+         UPDATE orders SET status = 1 FROM oslo WHERE json(email) => json() could fail
+         SELECT id FROM parsed WHERE id = 1 AND a = 1 => column a could fail
+         WITH c (i, j, k) AS (SELECT * FROM parsed) SELECT 1 FROM c WHERE j => could fail
+         SELECT * FROM parsed WHERE id IN (1, 2) AND label > '' ORDER BY a => ada!
+         EXPLAIN QUERY PLAN SELECT id FROM oslo WHERE email = 'ada' => USING INDEX
+         SELECT hex(email) AS h, json_quote(id) FROM oslo WHERE lower(email) LIKE 'a%' ORDER BY h => 616461
+         SELECT sum(id) FROM oslo WHERE EXISTS (SELECT 1 FROM products LIMIT 1) GROUP BY email HAVING sum(id) > 0
+         INSERT INTO orders (status) SELECT json_quote(email) FROM oslo WHERE id BETWEEN 1 AND 2
+         SELECT * FROM safe WHERE email > '' AND json_extract('{}', email) => ada
+         SELECT * FROM ids, cheap WHERE abs(ids.id) AND json(price)
+         SELECT name FROM pragma_table_info('oslo') WHERE abs(cid) => email",
+    );
+
+    // Whoever may read the view's tables has no hidden rows.
+    for grants in ["select:people", "select:people.id,select:people.city,select:people.email"] {
+        regrant(&node, &desk, &format!("{TILL_GRANTS},{views},{grants}"));
+        expect_cases(&node, "SELECT * FROM nested WHERE hex(email) > '' => ada");
+    }
+}
+
+#[test]
+fn a_nested_join_needs_only_the_columns_that_it_reads() {
+    let (node, desk) = single(&[]);
+    admin(
+        &node,
+        "INSERT INTO orders DEFAULT VALUES; CREATE TABLE log (line);
+         CREATE VIEW cities AS SELECT city FROM customers",
+    );
+    let more = "select:customers.id,select:customers.city,select:cities,insert:log";
+    regrant(&node, &desk, &format!("{TILL_GRANTS},{more}"));
+    let join = "products p JOIN customers c ON c.id = p.id";
+    expect_cases(
+        &node,
+        &format!(
+            "SELECT c.city FROM orders o LEFT JOIN ({join}) ON o.id = p.id => Oslo
+             SELECT c.city FROM orders o LEFT JOIN (cities JOIN ({join}) ON 1) ON o.id = p.id => Oslo
+             SELECT p.* FROM orders, ({join})
+             SELECT count(*) FROM orders, (customers c FULL JOIN products USING (id))
+             UPDATE orders SET status = c.city FROM {join} WHERE p.id = orders.id => rows_affected
+             SELECT c.email FROM orders, ({join}) => select:customers.email
+             SELECT * FROM products, ({join}) => select:customers.email
+             SELECT x.email FROM orders, ({join}) AS x => select:customers.email
+             SELECT (SELECT email) FROM orders, (cities JOIN ({join}) ON 1) => select:customers.email
+             SELECT 1 FROM orders, ({join} AND email > '') => select:customers.email
+             SELECT 1 FROM orders, ({join}) ORDER BY email => select:customers.email
+             SELECT 1 FROM (SELECT 1 AS \"email:1\") JOIN ((SELECT 1 AS email), customers) USING (\"email:1\") => select:customers.email
+             SELECT count(*) FROM orders, (products, log) => select:log
+             SELECT cities.rowid FROM orders, (products, cities) => has no rowid
+             SELECT x.\"_ROWID_:1\" FROM orders, (cities, products, customers) AS x => has no rowid
+             UPDATE orders SET status = email FROM {join} => select:customers.email
+             UPDATE orders SET status = 1 FROM {join} WHERE email > '' => select:customers.email"
+        ),
+    );
+}
+
+#[test]
+fn a_setting_may_ask_for_what_is_in_effect() {
+    let (node, _desk) = single(&[]);
+    expect_cases(
+        &node,
+        "PRAGMA legacy_alter_table = OFF
+         PRAGMA legacy_alter_table => [[0]]
+         PRAGMA recursive_triggers('false')
+         PRAGMA automatic_index = 1
+         PRAGMA case_sensitive_like = 0
+         PRAGMA locking_mode = NORMAL
+         PRAGMA legacy_alter_table = ON => not authorized
+         PRAGMA ignore_check_constraints = 1 => not authorized
+         PRAGMA analysis_limit = 256 => not authorized
+         PRAGMA writable_schema = RESET => not authorized",
+    );
+    let statements = ["PRAGMA legacy_alter_table = OFF", "INSERT INTO orders DEFAULT VALUES"];
+    Stream::new("till:pw").all(&node, &statements);
+}
+
+#[test]
+fn a_typo_of_a_restricted_user_gets_a_hint() {
+    let (_node, desk) = single(&[]);
+    for (sql, name) in [
+        ("SELECT id, prise FROM products", "price"),
+        ("SELECT id FROM prodcts", "products"),
+        ("UPDATE orders SET statos = 1 WHERE id = 1", "status"),
+        ("SELEC 1", "SELECT"),
+    ] {
+        desk.expect(
+            &by("till", &format!("rqsh -c '{sql}'")),
+            3,
+            &format!("^\nDid you mean {name}?"),
+        );
+    }
+}
+
+#[test]
+fn a_rehearsal_reports_what_locks_a_user_out() {
+    let (node, desk) = single(&[]);
+    let rehearse = |script: &str, flags: &str| {
+        fs::write(desk.path("migration.sql"), script).unwrap();
+        desk.run(&by("admin", &format!("rqctl rehearse migration.sql {flags}")))
+    };
+    let rename = "ALTER TABLE products RENAME TO goods";
+    let trigger = "CREATE TRIGGER audit AFTER INSERT ON orders BEGIN SELECT 1; END";
+    for (script, flags, expected_code, text) in [
+        (rename, "", 8, "rqctl user grant till select:goods"),
+        ("ALTER TABLE customers RENAME city TO town", "", 8, "grant analyst select:customers.town"),
+        (trigger, "", 8, r#"REPLACE on orders are broken for user "till""#),
+        (trigger, "--allow-loss orders:grants", 0, "passed"),
+        ("ALTER TABLE customers DROP city", "--allow-loss customers.city:dropped", 0, "passed"),
+        ("ALTER TABLE customers RENAME email TO mail", "", 0, "nothing is broken"),
+    ] {
+        let (code, output) = rehearse(script, flags);
+        assert!(code == expected_code && output.contains(text), "{script}: {output}");
+    }
+
+    regrant(&node, &desk, &format!("{TILL_GRANTS},select:goods"));
+    let (code, output) = rehearse(rename, "");
+    assert!(code == 0 && !output.contains("grant"), "{output}");
+
+    desk.ok(&by("admin", "rqctl backup create copy.db"));
+    drop(node);
+    let (code, output) = rehearse(rename, "--from copy.db");
+    assert!(code == 0 && output.contains("The grants were not checked"), "{output}");
+}
+
+#[test]
+fn neither_the_statistics_nor_the_log_have_values() {
+    let (node, _desk) = single(&["-log-slow=1ns"]);
+    for sql in [
+        r#"SELECT "city", "private" FROM "customers" WHERE "email" IN ("private") OR city LIKE "private""#,
+        r#"UPDATE customers SET city = lower("private"), email = "private" WHERE "private" < id"#,
+    ] {
+        post(&node, ADMIN, "/db/request", sql);
+    }
+    for sql in [
+        "INSERT INTO orders (status) VALUES (json_extract('{}', 'private'))",
+        "SELECT 1 2 'private",
+    ] {
+        post(&node, ADMIN, "/db/execute?queue&wait", sql);
+    }
+    wait("the queued write is not logged", || node.log().contains("bad JSON path: ?"));
+
+    let request = Request::get("/db/statements").header("Authorization", &format!("Basic {ADMIN}"));
+    let statistics = node.request(&request).text();
+    assert!(statistics.contains(r#"SELECT \"city\", ? FROM \"customers\" WHERE \"email\" IN (?)"#));
+    for text in [statistics, node.log()] {
+        assert!(!text.contains("private"), "{text}");
+    }
+}
+
 #[test]
 fn the_tools_work_within_the_grants() {
     let (node, desk) = single(&[]);

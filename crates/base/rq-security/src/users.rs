@@ -1,8 +1,8 @@
 //! The users of the credentials file, and permission checks against them.
 //!
 //! The file is a JSON array of objects with `username`, `password` and `perms`, read by [`rq_text::json`]. A missing key
-//! is empty; nothing is inherited from the previous entry. If two entries have the same name, the last one wins.
-//! A file is refused if it has an unknown key, or a password that is probably not the intended one.
+//! is empty; nothing is inherited from the previous entry.
+//! A file is refused if it has an unknown key, two entries with the same name, or a password that is probably not the intended one.
 //!
 //! Permission checks reload a changed file, at most once a second. An invalid file leaves the old users in place and is
 //! reported once.
@@ -64,6 +64,8 @@ pub enum AccessDecision {
 pub struct GrantReport {
     /// Each grant, with one of the users who have it.
     pub grants: BTreeMap<String, String>,
+    /// The grants of each user that has any.
+    pub by_user: BTreeMap<String, Vec<String>>,
     /// The users with a permission that bypasses their grants, and that permission.
     pub bypassed: BTreeMap<String, &'static str>,
 }
@@ -176,7 +178,7 @@ impl Users {
     pub fn stored_password(&self, username: &str) -> Result<StoredPassword, Error> {
         let Some(source) = &self.source else { return Ok(StoredPassword::NoUser) };
         let entries = read_entries(&source.path)?.value;
-        let entry = entries.iter().rfind(|entry| entry.username == username);
+        let entry = entries.iter().find(|entry| entry.username == username);
         Ok(match entry.map(UserEntry::password) {
             None => StoredPassword::NoUser,
             Some(password) if password.starts_with(HASH_PREFIX) => StoredPassword::Hashed,
@@ -301,6 +303,7 @@ impl UserTable {
         for (name, user) in self.users.iter().collect::<BTreeMap<_, _>>() {
             for grant in user.permissions.tables.iter() {
                 self.report.grants.entry(grant.to_string()).or_insert_with(|| name.clone());
+                self.report.by_user.entry(name.clone()).or_default().push(grant.to_string());
             }
             if let Some(permission) = user.permissions.bypassing_permission(&self.everybody) {
                 self.report.bypassed.insert(name.clone(), permission.name());
@@ -322,6 +325,11 @@ fn load(path: &Path, verifier: &Verifier) -> Result<UserTable, Error> {
             return Err(invalid(refusals.join("; ")));
         }
     };
+
+    if let Some(repetition) = find_repeated_name(&entries) {
+        refusals.insert(0, repetition);
+        return Err(invalid(refusals.join("; ")));
+    }
 
     let mut table = UserTable::default();
     for (index, entry) in entries.iter().enumerate() {
@@ -361,6 +369,18 @@ fn load(path: &Path, verifier: &Verifier) -> Result<UserTable, Error> {
         );
     }
     Ok(table)
+}
+
+/// Describes the first name that two entries share. An entry without a name is nobody's.
+fn find_repeated_name(entries: &[UserEntry]) -> Option<String> {
+    let mut numbers = HashMap::new();
+    entries.iter().zip(1_usize..).find_map(|(UserEntry { username, .. }, number)| {
+        let first = numbers.insert(username, number).filter(|_| !username.is_empty())?;
+        Some(format!(
+            "entries {first} and {number} are both for user {username:?}: rename or remove one \
+             (earlier releases used the last one)"
+        ))
+    })
 }
 
 fn is_plain(password: &str) -> bool {
@@ -462,16 +482,21 @@ impl UserEntry {
     }
 }
 
-/// Whether a password contains `${NAME}`, or consists of `$NAME` in capitals, `$(…)` or `{{…}}`.
+/// Whether a password contains `${NAME}`, or consists of `$NAME`, `%NAME%`, `$(…)` or `{{…}}`.
+/// Without braces, the name must be in capitals, or contain `_`, `pass` or `pw`.
 fn is_placeholder(password: &str) -> bool {
     let starts_name = |first: char| first.is_ascii_alphabetic() || first == '_';
     let has_braced_variable = password
         .split("${")
         .skip(1)
         .any(|rest| rest.starts_with(starts_name) && rest.contains('}'));
-    let is_bare_variable = password.strip_prefix('$').is_some_and(|name| {
+    let name = password.strip_prefix('$').or_else(|| password.strip_prefix('%')?.strip_suffix('%'));
+    let is_bare_variable = name.is_some_and(|name| {
+        let lowercase = name.to_ascii_lowercase();
         name.starts_with(starts_name)
-            && name.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
+            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+            && (!name.bytes().any(|byte| byte.is_ascii_lowercase())
+                || ["_", "pass", "pw"].iter().any(|part| lowercase.contains(part)))
     });
     let is_enclosed = |start, end| password.starts_with(start) && password.ends_with(end);
     has_braced_variable || is_bare_variable || is_enclosed("$(", ")") || is_enclosed("{{", "}}")

@@ -70,6 +70,9 @@ pub struct UsersStatus {
 pub struct GrantReport {
     /// Each grant, with one of the users who have it.
     pub grants: BTreeMap<String, String>,
+    /// The grants of each user that has any. Release 0.12.0 does not report them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub by_user: BTreeMap<String, Vec<String>>,
     /// The users with a permission that bypasses their grants, and that permission.
     pub bypassed: BTreeMap<String, String>,
 }

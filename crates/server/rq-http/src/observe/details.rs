@@ -92,7 +92,7 @@ fn users(users: &Users) -> Option<UsersStatus> {
     let restrictions = users.grant_report().map(|report| {
         let bypassed = report.bypassed.into_iter();
         let bypassed = bypassed.map(|(user, permission)| (user, permission.to_owned()));
-        GrantReport { grants: report.grants, bypassed: bypassed.collect() }
+        GrantReport { grants: report.grants, by_user: report.by_user, bypassed: bypassed.collect() }
     });
     Some(UsersStatus {
         digest: users.digest()?,

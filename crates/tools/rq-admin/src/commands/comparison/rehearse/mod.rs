@@ -4,6 +4,7 @@ mod confinement;
 mod copy;
 mod environment;
 mod findings;
+mod lockouts;
 mod long_writes;
 mod migration;
 mod migration_tool;
@@ -25,7 +26,7 @@ use rq_recovery::{
     commands::restore::fetch::fetch_database,
 };
 use rq_sql::messages::LoggedError;
-use rq_sqlite::{Comparison, Damage, Difference};
+use rq_sqlite::{Comparison, Damage, Difference, GrantTargets};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::{self, unless_stopped},
@@ -75,7 +76,9 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
     let mark = HistoryMark::take(&node.client).await;
     let observed = Box::pin(observe(context, &migration, &mut node, &setup)).await?;
     let after = Box::pin(copy::current_database(context, &node)).await?;
-    let (difference, damage) = compare(context, args, [before.clone(), after], source).await?;
+    let (difference, damage, targets) =
+        compare(context, args, [before.clone(), after], source).await?;
+    let lockouts = setup.grants.as_ref().map(|grants| grants.lockouts(&targets, &damage));
     // Planning the undo may rewrite whole tables in the WAL, so free the original's space first.
     let scripts_of_tool = migration.scripts_of_tool();
     if scripts_of_tool.is_none() {
@@ -96,7 +99,8 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
         tool_run = Some(Box::pin(running).await?);
     }
     let (report, result) =
-        Rehearsal { observed, difference, damage, tool_run, undo_obstacle }.conclude(args);
+        Rehearsal { observed, difference, damage, lockouts, tool_run, undo_obstacle }
+            .conclude(args);
     if args.rows {
         rows::print_summary(context, report)?;
     } else {
@@ -176,7 +180,7 @@ async fn compare(
     args: &Rehearse,
     [before, after]: [PathBuf; 2],
     source: String,
-) -> Result<(Difference, Damage), Failure> {
+) -> Result<(Difference, Damage, [GrantTargets; 2]), Failure> {
     let (shows_rows, format) = (args.rows, context.global.output);
     let comparing = in_thread(move |_| {
         let comparison = Comparison::open_live((&before, &source), (&after, "the copy"))?;
@@ -185,7 +189,8 @@ async fn compare(
         } else {
             comparison.compare(None)?
         };
-        comparison.damage(&difference).map(|damage| (difference, damage))
+        let targets = comparison.grant_targets()?;
+        comparison.damage(&difference).map(|damage| (difference, damage, targets))
     });
     comparing.await?.map_err(|error| report::failure(&error))
 }

@@ -15,7 +15,7 @@ use rq_terminal::{
     terminal::warn,
 };
 
-use super::writes::HistoryMark;
+use super::{lockouts::UserGrants, writes::HistoryMark};
 use crate::cli::Rehearse;
 
 /// What the command may connect to.
@@ -56,8 +56,12 @@ pub(super) struct ClusterSetup {
     #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux has mounts"))]
     pub(super) cluster_id: Option<String>,
     pub(super) reach: Reach,
+    /// Whether the command runs even if its confinement has gaps.
+    pub(super) accepts_gaps: bool,
     /// A client for the cluster, if the cluster is reachable.
     pub(super) client: Option<Client>,
+    /// The grants of the users, if the cluster is reachable.
+    pub(super) grants: Option<UserGrants>,
     is_rqlite: bool,
     is_history_disabled: bool,
 }
@@ -67,6 +71,8 @@ impl ClusterSetup {
         let client = context.client()?;
         let mut setup =
             Self { reach: Reach::of(args), fk: context.foreign_keys(args.fk)?, ..Self::default() };
+        // Without a command, only rqsh runs, which connects to the copy.
+        setup.accepts_gaps = args.accept_gaps || (args.command.is_empty() && !args.offline);
         setup
             .flags
             .extend(args.extensions_path.iter().map(|paths| format!("-extensions-path={paths}")));
@@ -115,6 +121,7 @@ impl ClusterSetup {
         setup.cluster_id = status.cluster_id().map(str::to_owned);
         setup.compatible_release =
             compatible_release(states.map(|state| (state.release, &state.details)));
+        setup.grants = Some(UserGrants::of(&status.details));
         setup.is_rqlite = cluster.runs_rqlite();
         let leader = cluster.leader().and_then(|leader| leader.client(&client).ok());
         let mark = HistoryMark::take(leader.as_ref().unwrap_or(&client)).await;

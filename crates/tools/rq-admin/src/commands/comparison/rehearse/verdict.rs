@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::{
     findings::{self, Finding},
+    lockouts::Lockout,
     tool_run::{self, ToolRun},
     writes::ClusterChange,
 };
@@ -53,6 +54,8 @@ pub(super) struct Rehearsal {
     pub(super) observed: Observations,
     pub(super) difference: Difference,
     pub(super) damage: Damage,
+    /// What restricted users can no longer do; `None` if their grants are unknown.
+    pub(super) lockouts: Option<Vec<Lockout>>,
     /// The second run, if a script is the file of a migration tool.
     pub(super) tool_run: Option<ToolRun>,
     /// Why `undo` could not revert the migration.
@@ -62,8 +65,9 @@ pub(super) struct Rehearsal {
 impl Rehearsal {
     /// Returns the report, and the result of the command.
     pub(super) fn conclude(&self, args: &Rehearse) -> (Report, Result<(), Failure>) {
-        let Self { observed, difference, damage, tool_run, undo_obstacle } = self;
+        let Self { observed, difference, damage, lockouts, tool_run, undo_obstacle } = self;
         let mut findings = findings::list(damage);
+        findings.extend(lockouts.iter().flatten().map(Lockout::finding));
         let findings_of_tool =
             tool_run.as_ref().map(|run| run.additional_findings(&findings)).unwrap_or_default();
         let tool_differs = !findings_of_tool.is_empty();
@@ -88,6 +92,8 @@ impl Rehearsal {
         }
         let data = &mut report.data;
         findings::add_to_json(damage, data);
+        data["broken_grants"] =
+            json!(lockouts.as_ref().map(|all| Vec::from_iter(all.iter().map(Lockout::to_json))));
         data["tool_run"] = json!(tool_run.as_ref().map(ToolRun::to_json));
         data["wait_seconds"] = json!(observed.longest_wait.as_secs_f64());
         data["advice"] = json!(observed.advice);
@@ -114,6 +120,9 @@ impl Rehearsal {
         for finding in findings {
             let remark = if finding.is_allowed(&args.allow_loss) { " (allowed)" } else { "" };
             lines.push(format!("{}{remark}", finding.description));
+        }
+        if self.lockouts.is_none() {
+            lines.push("The grants were not checked, because no cluster is reachable".to_owned());
         }
         if tool_differs {
             lines.push(tool_run::EXPLANATION.to_owned());
