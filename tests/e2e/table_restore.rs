@@ -52,7 +52,9 @@ fn tables_come_back_whole_and_the_others_stay() {
             "INSERT INTO orders(note) VALUES('fig'); INSERT INTO items VALUES(4); DELETE FROM docs",
         );
         let restore = "rqctl restore run before.db.gz --table ORDERS --table docs";
-        desk.expect(restore, 11, "Writes wait");
+        desk.expect(restore, 11, "rows of items without their parent in orders");
+        let restore = format!("{restore} --fk=false");
+        desk.expect(&restore, 11, "Writes wait");
         desk.expect(
             &format!("{restore} --confirm 1"),
             0,
@@ -360,4 +362,44 @@ fn a_restore_is_undone_if_an_index_takes_its_columns_from_the_table() {
     let output = desk.ok("rqctl restore run old.db --table t --confirm 1");
     desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
     assert_eq!(node.value("SELECT v FROM search WHERE search MATCH 'late'"), "late");
+}
+
+#[test]
+fn new_orphans_are_refused_and_each_remedy_works() {
+    let (desk, node) = backed_up(
+        "CREATE TABLE users(id INTEGER PRIMARY KEY, boss REFERENCES users);
+         CREATE TABLE documents(name TEXT COLLATE NOCASE, part, owner REFERENCES users, PRIMARY KEY (name, part));
+         CREATE TABLE notes(name, part, FOREIGN KEY (name, part) REFERENCES documents);
+         WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 6000) INSERT INTO users SELECT i, 1 FROM n;
+         INSERT INTO documents SELECT 'd', id, id FROM users; INSERT INTO documents VALUES('old orphan', 1, -1)",
+    );
+    let run = |flags: &str| format!("rqctl restore run before.db --confirm 1 {flags}");
+    let undo = |output: &str| desk.ok(&format!("{} --confirm 1", after(output, "To undo: ")));
+
+    // Neither an old orphan nor a removed row without children is an obstacle.
+    node.execute(r#"["INSERT INTO users VALUES(7000, 1)"]"#);
+    for table in ["users", "documents"] {
+        undo(&desk.ok(&run(&format!("--table {table}"))));
+    }
+
+    node.execute(r#"["INSERT INTO documents VALUES('it''s', 1, '7000'); INSERT INTO notes VALUES('IT''S', 1)"]"#);
+    let orphans = "rows of documents without their parent in users";
+    desk.expect("rqctl restore plan before.db --table users", 11, orphans);
+    let output = desk.expect(&run("--table users"), 11, orphans);
+    assert_eq!(node.value("SELECT max(id) FROM users"), 7000);
+    let related = after(&output, "later changes, add ");
+    assert_eq!(related, "--table documents --table notes");
+    undo(&desk.ok(&run(&format!("--table users {related}"))));
+    undo(&desk.expect(&run("--table users --fk=false"), 0, "does not hold"));
+    desk.ok(&run("--table documents --as copy"));
+
+    // The restored rows can be the orphans too.
+    node.execute(
+        r#"["DROP TABLE copy; DELETE FROM notes; DELETE FROM documents WHERE owner = 5999; DELETE FROM users WHERE id = 5999"]"#,
+    );
+    desk.expect(&run("--table documents"), 11, "add --table users\n");
+    desk.ok(&format!("RQ_FK=false {}", run("--table documents")));
+
+    // The undo of a repair brings its orphans back.
+    undo(&desk.ok(&run("--table users")));
 }

@@ -9,6 +9,7 @@ use rq_sql::{
 };
 
 use crate::{
+    apply::foreign_keys::query_texts,
     connection::{Access, open_copy},
     copy::{
         adopt::{self, AdoptError},
@@ -97,6 +98,16 @@ pub fn list_definitions(path: &Path) -> Result<Vec<SchemaObject>, AdoptError> {
     let connection = adopt::open(path)?;
     read_definitions(&connection)
         .map_err(|error| AdoptError::Sqlite(SqliteError::from(error).message))
+}
+
+/// Runs a query whose values are all text.
+///
+/// # Errors
+/// The file cannot be read, or the query fails.
+pub fn query_file(path: &Path, sql: &str) -> Result<Vec<Vec<String>>, AdoptError> {
+    prepare_library()?;
+    let connection = adopt::open(path)?;
+    query_texts(&connection, sql).map_err(|error| AdoptError::Sqlite(error.message))
 }
 
 /// The lowercase names of some tables, and of the views that name them, directly or through views.

@@ -8,7 +8,7 @@ use clap::{
 };
 use rq_blob::codec::Compression;
 use rq_command::{Location, cli::CronOptions};
-use rq_terminal::settings::duration;
+use rq_terminal::settings::{ForeignKeysFlag, duration};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -124,7 +124,7 @@ pub struct BackupCreate {
     /// [default: the profile's recipients]
     #[arg(long, value_name = "RECIPIENT", value_delimiter = ',')]
     pub encrypt_to: Vec<String>,
-    /// Write plain text, although the profile has recipients
+    /// Write plain text, although the profile has recipients, or the other backups there are encrypted
     #[arg(long, conflicts_with = "encrypt_to")]
     pub no_encrypt: bool,
     /// Back up only these comma-separated tables; requires --format=sql
@@ -287,6 +287,9 @@ pub struct RestoreFrom {
     /// Exit with code 0 if the source is missing or empty; data that rq cannot read is an error
     #[arg(long)]
     pub if_backup_exists: bool,
+    /// Whether a restore of tables is refused if it would leave new orphans.
+    #[command(flatten)]
+    pub fk: ForeignKeysFlag,
 }
 
 /// Parses the value of `--file-mode`.

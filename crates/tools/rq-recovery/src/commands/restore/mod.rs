@@ -8,6 +8,7 @@ pub(crate) mod file;
 pub(crate) mod hint;
 mod identity;
 pub mod objects;
+mod orphans;
 pub mod plan;
 pub mod replace;
 pub mod script_review;

@@ -30,6 +30,7 @@ use super::{
     hint,
     identity::ClusterIdentity,
     objects::definitions_of_cluster,
+    orphans::NewOrphans,
     source::{FetchedDatabase, RestoreSource},
     undo::{UndoPlan, with_undo},
 };
@@ -48,6 +49,8 @@ struct Selection {
     replaced: Vec<String>,
     /// The tables and their row counts, for messages.
     summary: String,
+    /// Whether the restore must leave no new orphans.
+    checks_keys: bool,
     _scratch: ScratchDirectory,
 }
 
@@ -69,6 +72,21 @@ impl Selection {
         }
     }
 
+    async fn new_orphans(&self, client: &Client) -> Result<NewOrphans, Failure> {
+        if !self.checks_keys {
+            return Ok(NewOrphans::default());
+        }
+        Box::pin(NewOrphans::find(client, &self.database, &self.restore.tables)).await
+    }
+
+    /// Whether the undo would bring back orphans, because the cluster has some now.
+    async fn replaces_orphans(&self, client: &Client) -> bool {
+        let has_key = |sql: &str| sql.to_ascii_uppercase().contains("REFERENCES");
+        !self.replaced.is_empty()
+            && self.restore.target_schema.iter().any(|object| has_key(&object.sql))
+            && !count_orphans(client, &self.replaced).await.is_ok_and(|rows| rows.is_empty())
+    }
+
     fn impact(&self) -> Result<RestoreImpact, Failure> {
         let _phase = Phase::begin("checking the schema");
         RestoreImpact::of(&self.restore, &self.database, self.is_extract)
@@ -79,8 +97,14 @@ impl Selection {
 /// `restore plan --table`.
 pub(super) async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
     let source = RestoreSource::choose_for(context, from).await?;
-    let selection = select(context, &context.client()?, from, source).await?;
+    let client = context.client()?;
+    let selection = select(context, &client, from, source).await?;
     let impact = selection.impact()?;
+    let orphans = if impact.broken.is_empty() {
+        selection.new_orphans(&context.without_default_timeout(&client)).await?
+    } else {
+        NewOrphans::default()
+    };
     let Selection { source, arguments, restore, replaced, summary, .. } = selection;
     let RestoreImpact { differences, dependents, broken, unchecked, .. } = &impact;
     let mut lines = vec![format!("A restore would bring back {summary} from {source}")];
@@ -91,10 +115,12 @@ pub(super) async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Fa
         data: json!({
             "source": source, "tables": restore.tables, "replaces": replaced,
             "differences": differences, "dependents": dependents, "broken": broken, "unchecked": unchecked,
+            "orphans": Vec::from_iter(orphans.keys.iter().map(ToString::to_string)), "related_tables": orphans.related_tables,
         }),
         names: restore.tables,
     })?;
-    refuse_breakage(&impact)
+    refuse_breakage(&impact)?;
+    orphans.refuse()
 }
 
 /// What the operator must know about the schema before agreeing.
@@ -139,17 +165,19 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     // As warnings, these precede the prompt, and also reach a script that has given --confirm.
     schema_notes(&impact).iter().for_each(|note| warn(note));
     refuse_breakage(&impact)?;
+    selection.new_orphans(&client).await?.refuse()?;
     let identity = ClusterIdentity::query(context, &client).await;
     let mut saved = replaced.clone();
     if !saved.is_empty() {
         saved.extend(restore.rebuilt_indexes());
     }
     // Only the whole schema can show the undo that an object was broken before.
-    let undo_plan = if impact.replaces_broken_object {
+    let mut undo_plan = if impact.replaces_broken_object {
         UndoPlan::new(context, &cluster)
     } else {
         Box::pin(UndoPlan::for_tables(context, &client, &cluster, &saved)).await
     };
+    undo_plan.undo_flag = selection.replaces_orphans(&client).await.then_some("--fk=false");
     let danger = (!replaced.is_empty())
         .then(|| undo_plan.confirmation(context, identity.danger(&leader.node.id)))
         .transpose()?;
@@ -174,6 +202,8 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     interruption::set_remainder("the tables may still be restored: wait, then check them");
     let sending = async {
         selection.expect_no_new_table(&client).await?;
+        // Clients could write until now.
+        selection.new_orphans(&client).await?.refuse()?;
         send(context, &client, &selection, kept.mark).await
     };
     let sent = unless_stopped(sending).await;
@@ -257,6 +287,7 @@ async fn select(
         restore,
         replaced,
         summary: parts.join(", "),
+        checks_keys: from.new_name.is_none() && context.foreign_keys(from.fk)? != Some(false),
         _scratch: directory,
     })
 }
@@ -324,8 +355,8 @@ async fn send(
     })
 }
 
-/// Warns about the foreign keys from and to these tables that do not hold, and returns them.
-async fn check_foreign_keys(client: &Client, tables: &[String]) -> Result<Vec<Value>, Failure> {
+/// The child, the parent and the number of orphans of each violated foreign key from or to these tables.
+async fn count_orphans(client: &Client, tables: &[String]) -> Result<Vec<Vec<Cell>>, Failure> {
     let _phase = Phase::begin("checking the foreign keys");
     let names: Vec<_> = tables.iter().map(|name| quote_text(name)).collect();
     let restored = format!("COLLATE NOCASE IN ({})", names.join(", "));
@@ -336,8 +367,13 @@ async fn check_foreign_keys(client: &Client, tables: &[String]) -> Result<Vec<Va
          SELECT name, parent, count(*) FROM related, pragma_foreign_key_check(name)
          WHERE name {restored} OR parent {restored} GROUP BY 1, 2"
     );
+    first_rows(client.query(&[Statement::new(sql)], &Params::default()).await?)
+}
+
+/// Warns about the foreign keys from and to these tables that do not hold, and returns them.
+async fn check_foreign_keys(client: &Client, tables: &[String]) -> Result<Vec<Value>, Failure> {
     let mut violations = Vec::new();
-    for row in first_rows(client.query(&[Statement::new(sql)], &Params::default()).await?)? {
+    for row in count_orphans(client, tables).await? {
         if let [Cell::Text(table), Cell::Text(parent), Cell::Integer(rows)] = &row[..] {
             warn(&format!(
                 "a foreign key to {parent} does not hold for {} of {table}; to list them: PRAGMA foreign_key_check({})",

@@ -25,6 +25,7 @@ use self::{
     hold::WriteHold,
     saved::SavedPlace,
 };
+use super::orphans::table_flag;
 use crate::{
     backup::encryptor::undo_recipients,
     cli::ArchiveUrl,
@@ -113,6 +114,8 @@ pub struct UndoPlan {
     saves_only_tables: bool,
     /// Whether the caller has waited until the archive has every write.
     pub is_archived: bool,
+    /// A flag without which the undo would be refused.
+    pub(super) undo_flag: Option<&'static str>,
 }
 
 impl UndoPlan {
@@ -133,6 +136,7 @@ impl UndoPlan {
             can_hold: !cluster.runs_rqlite(),
             saves_only_tables: false,
             is_archived: false,
+            undo_flag: None,
         }
     }
 
@@ -301,15 +305,8 @@ impl UndoPlan {
         tables: &[&str],
         kept: &mut KeptData,
     ) -> Result<(), KeepError> {
-        let mut words = Vec::new();
-        for table in tables {
-            // As a separate word, such a name would be taken for a flag.
-            if table.starts_with('-') {
-                words.push(format!("--table={table}"));
-            } else {
-                words.extend(["--table".to_owned(), (*table).to_owned()]);
-            }
-        }
+        let mut words: Vec<_> = tables.iter().flat_map(|table| table_flag(table)).collect();
+        words.extend(self.undo_flag.map(str::to_owned));
         let flags: Vec<_> = words.iter().map(String::as_str).collect();
         for _ in 0..KEEP_ATTEMPTS {
             let before = kept.mark;
