@@ -286,7 +286,7 @@ fn one_application_is_restored_from_an_encrypted_archive_and_the_restore_is_undo
         (before, "cache".into())
     );
     run(
-        "rqctl backup create b.db.age --encrypt-to public; rqctl backup create dump.sql --format sql",
+        "rqctl backup create b.db.age --encrypt-to public; rqctl backup create dump.sql --format sql --no-encrypt",
     );
     node.stop();
     run("rqctl backup verify b.db.age; rqctl backup drill b.db.age; rqctl archive verify archive");

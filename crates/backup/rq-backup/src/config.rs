@@ -317,6 +317,7 @@ impl BackupConfig {
             kind => object_store(kind, &document, BACKUP_RETRY_TIMEOUT)?,
         };
         let BackupKeys { vacuum, timestamp, verify, .. } = keys;
+        store.refuse_reserved_name(timestamp)?;
         if verify && let Some(class) = store.cold_storage_class() {
             return Err(OpenError::Setting(format!(
                 "verify cannot read a backup in the storage class {class}"

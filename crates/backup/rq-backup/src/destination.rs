@@ -23,7 +23,7 @@ use crate::{
     content::Chunks,
     error::{ConfigError, Error},
     name,
-    neighbors::DirectoryEntry,
+    neighbors::{DirectoryEntry, is_reserved_name},
     order::{BackupFacts, BackupStamp, MANIFEST_SUFFIX, order},
     stop::{Stop, unless_stopped},
 };
@@ -156,6 +156,22 @@ impl Destination {
     pub(crate) fn bucket(store: BlobStore, name: &str) -> Result<Self, ConfigError> {
         store.blob(name)?;
         Ok(Self { store, name: name.trim_matches('/').to_owned() })
+    }
+
+    /// Fails if backups would get the name of one of rq's own files. `timestamp` says whether names carry a time.
+    pub(crate) fn refuse_reserved_name(&self, timestamp: bool) -> Result<(), ConfigError> {
+        let path = if timestamp {
+            name::stamped(&self.name, Timestamp::UNIX_EPOCH)
+        } else {
+            self.name.clone()
+        };
+        let (_, file) = name::split(&path);
+        // An object store has no metadata file.
+        let is_unused = self.id_key().is_some() && file.eq_ignore_ascii_case(METADATA_FILE);
+        if is_reserved_name(file) && !is_unused {
+            return Err(ConfigError::ReservedName(self.name.clone()));
+        }
+        Ok(())
     }
 
     /// The configured name. In a bucket it may contain `/`.

@@ -32,6 +32,11 @@ pub enum ConfigError {
     /// The file name contains a path.
     #[error(r#""sub.name": invalid file parameter: {0:?} (must be a simple filename without path separators)"#)]
     FileName(String),
+    /// The backup would be taken for one of rq's own files, or be replaced by one.
+    #[error(
+        "{0} cannot be the name of a backup, because rq uses such names for its own files; choose another, like db.sqlite.gz"
+    )]
+    ReservedName(String),
     /// Retention is configured, but each backup overwrites the previous one.
     #[error(
         "\"keep\" needs \"timestamp\": true; without it, each backup overwrites the previous one"

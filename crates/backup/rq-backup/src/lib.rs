@@ -41,7 +41,9 @@ pub use error::{ConfigError, Error};
 pub use foreign::{ForeignBackup, RestoreSource};
 pub use keep::{Keep, PIN_SUFFIX, RetentionCandidate, is_in_future};
 pub use name::time as time_in_name;
-pub use neighbors::{DirectoryEntry, VERIFIED_SUFFIX, ignored_wal_objection, later_files_warning};
+pub use neighbors::{
+    DirectoryEntry, VERIFIED_SUFFIX, ignored_wal_objection, is_reserved_name, later_files_warning,
+};
 pub use newest::{
     SCHEMA_PROBE_BYTES, has_empty_schema, preserved_name, restore_objection, split_preserved_name,
 };

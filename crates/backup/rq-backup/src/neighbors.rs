@@ -58,6 +58,16 @@ impl DirectoryEntry {
     }
 }
 
+/// Whether rq gives this file name to files of its own beside backups. Case is ignored, as on macOS.
+pub fn is_reserved_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let has_suffix = |suffixes: &[&str]| suffixes.iter().any(|suffix| name.ends_with(suffix));
+    has_suffix(&[MANIFEST_SUFFIX, PIN_SUFFIX, VERIFIED_SUFFIX])
+        || [".upload-", "rq-check-"].iter().any(|prefix| name.starts_with(prefix))
+        || [METADATA_FILE, ".lock"].iter().any(|own| own.eq_ignore_ascii_case(&name))
+        || (name.starts_with('.') && has_suffix(&[".partial", ".preserved.json"]))
+}
+
 /// Whether rq itself keeps such a file beside backups, or macOS does for each file.
 fn is_side_file(name: &str) -> bool {
     [MANIFEST_SUFFIX, PIN_SUFFIX, VERIFIED_SUFFIX, METRICS_SUFFIX]

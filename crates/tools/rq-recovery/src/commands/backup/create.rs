@@ -36,7 +36,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::{
-    encryption::{announce_encryption, warn_about_plaintext},
+    encryption::{announce_encryption, check_plaintext},
     exclude::{self, BackupContent},
     job,
 };
@@ -177,7 +177,7 @@ async fn plan(context: &Context, args: &BackupCreate, params: &Params) -> Result
     // Open and abandon the target to check that it is writable.
     let begun = BackupOutput::open(&path, args.force).await?;
     begun.abandon().await.map_err(|rest| Failure::new(Exit::Failed, rest))?;
-    warn_about_plaintext(args, &path).await;
+    check_plaintext(args, &path, &catalog::list_beside(&path).await)?;
     let of =
         args.node.as_ref().map_or_else(|| "the leader".to_owned(), |name| format!("node {name}"));
     let change = format!("This backs up the database of {of} to {path}");
@@ -234,6 +234,7 @@ async fn attempt(
     let copying = Box::pin(async {
         // Only a backup that exists before the download is certain to be earlier.
         let earlier = catalog::list_beside(&path).await;
+        check_plaintext(args, &path, &earlier)?;
         let mut manifest = download(context, args, params, client, &mut target, time).await?;
         let admission =
             catalog::admit(&args.destination, &path, &manifest, &earlier, args.force).await?;
@@ -258,7 +259,6 @@ async fn attempt(
     if let Some((mode, file)) = args.file_mode.zip(path.local()) {
         catalog::set_mode(file, mode)?;
     }
-    warn_about_plaintext(args, &path).await;
     if manifest.damaged {
         warn(
             "the node reports that its database is damaged, so this backup may have wrong values. \
@@ -617,6 +617,11 @@ pub(super) fn params(args: &BackupCreate) -> Result<Params, Failure> {
             Exit::Usage,
             "the name ends in .age, but there is no --encrypt-to",
         ));
+    }
+    let name = args.destination.file_name();
+    if rq_backup::is_reserved_name(name) && !catalog::is_directory(&args.destination) {
+        let message = rq_backup::ConfigError::ReservedName(name.to_owned()).to_string();
+        return Err(Failure::new(Exit::Usage, message));
     }
     if args.destination.is_stream() && (args.retries > 0 || args.max_age.is_some()) {
         let message = "--retries and --max-age cannot be used with standard output";
