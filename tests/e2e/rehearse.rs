@@ -196,6 +196,22 @@ fn a_tool_is_kept_from_the_cluster_or_else_reported() {
 }
 
 #[test]
+fn a_command_that_cannot_be_confined_is_refused() {
+    let (_node, desk) = library();
+    desk.ok(r"printf '#!/bin/sh\ntouch started\n' >ssh; chmod +x ssh");
+    for flags in ["", "--offline"] {
+        desk.expect(&format!("rqctl rehearse {flags} -- ./ssh"), 11, "add --accept-gaps");
+        assert!(!desk.path("started").exists());
+    }
+    desk.expect("rqctl rehearse --accept-gaps -- ./ssh", 3, "not confined: whatever ssh starts");
+    assert!(desk.path("started").exists());
+
+    // The rest stays confined.
+    desk.ok(r#"echo "curl -sS $RQ_HOST/readyz" >>ssh"#);
+    desk.expect("rqctl rehearse --accept-gaps -- ./ssh", 3, "not permitted to connect");
+}
+
+#[test]
 fn a_command_that_changes_nothing_is_not_called_passed() {
     let (_node, desk) = library();
     let reading = "-- rqsh -c 'SELECT sql FROM sqlite_schema'";

@@ -54,8 +54,9 @@ pub(super) fn a_command_cannot_connect_to_the_cluster() {
     fs::write(directory.path().join("sudo"), sudo).unwrap();
     let rehearse = format!("chmod +x sudo; {UNPRIVILEGED} rqctl rehearse");
     let command = format!("-- ./sudo rqsh -c '{COUNT}'");
-    assert_fails(run(&format!("{rehearse} --offline {command}")), "omit --offline");
-    assert!(run(&format!("{rehearse} {command}")).unwrap().contains("not confined"));
+    assert_fails(run(&format!("{rehearse} --offline {command}")), "add --accept-gaps");
+    assert_fails(run(&format!("{rehearse} {command}")), "add --accept-gaps");
+    assert!(run(&format!("{rehearse} --accept-gaps {command}")).unwrap().contains("not confined"));
 }
 
 pub(super) fn a_command_cannot_open_a_mount_of_the_cluster() {

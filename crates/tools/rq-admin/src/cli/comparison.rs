@@ -67,9 +67,12 @@ pub struct Rehearse {
     /// Path of rqd [default: next to this program, or in PATH]
     #[arg(long, value_name = "FILE", value_hint = ValueHint::ExecutablePath)]
     pub rqd: Option<PathBuf>,
-    /// Let the command connect to no TCP port but the copy's, and refuse a command that cannot be confined
+    /// Let the command connect to no TCP port but the copy's
     #[arg(long)]
     pub offline: bool,
+    /// Run the command although it cannot be kept from the real cluster in the ways that are named, and confine the rest
+    #[arg(long, conflicts_with = "unconfined")]
+    pub accept_gaps: bool,
     /// Do not keep the command from the ports and mounts of the real cluster
     #[arg(long, conflicts_with = "offline")]
     pub unconfined: bool,

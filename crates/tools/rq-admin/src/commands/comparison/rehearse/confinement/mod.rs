@@ -1,4 +1,4 @@
-//! Lets the kernel keep a command from the real cluster, and reports where the kernel cannot.
+//! Lets the kernel keep a command from the real cluster, and refuses the command where the kernel cannot.
 //!
 //! Landlock rules and mount namespaces belong to a thread, and pass to its children. The command
 //! is therefore started by a thread of its own, and the rest of this process keeps its access.
@@ -25,9 +25,9 @@ use rq_terminal::{
 use self::outcome::Confinement;
 use super::setup::{ClusterSetup, Reach};
 
-/// Refuses `--offline` for a command that cannot be confined, before the database is copied.
+/// Refuses a command that cannot be confined, before the database is copied.
 pub(super) fn check(setup: &ClusterSetup, words: &[String]) -> Result<(), Failure> {
-    if setup.reach != Reach::CopyOnly {
+    if setup.reach == Reach::Everything || setup.accepts_gaps {
         return Ok(());
     }
     on_confined_thread(setup, words, 0, drop)
@@ -62,10 +62,14 @@ fn on_confined_thread<T: Send>(
             return Ok(work(confinement));
         }
         let _mark = confine(&mut confinement, setup, words, copy_port);
-        if setup.reach == Reach::CopyOnly && !confinement.gaps.is_empty() {
+        if !setup.accepts_gaps && !confinement.gaps.is_empty() {
+            let remedy = if confinement.online_gaps == confinement.gaps.len() {
+                "To prevent that, add --offline"
+            } else {
+                "If the command certainly uses only the copy, add --accept-gaps"
+            };
             let message = format!(
-                "the command was not run, because --offline cannot be enforced: {}. To accept \
-                 that, omit --offline",
+                "the command was not run, because it cannot be confined: {}\n{remedy}",
                 confinement.gaps.join("; ")
             );
             return Err(Failure::new(Exit::Refused, message));

@@ -63,11 +63,12 @@ pub(super) fn confine(
         return;
     }
     for port in cluster_ports.iter().copied().filter(is_allowed) {
-        let remedy =
-            if port == copy_port { "which the copy has too" } else { "unless you add --offline" };
-        confinement
-            .gaps
-            .push(format!("the command can connect to the real cluster on port {port}, {remedy}"));
+        let reason =
+            if port == copy_port { "the copy has too" } else { "stays open for downloads" };
+        confinement.online_gaps += usize::from(port != copy_port);
+        confinement.gaps.push(format!(
+            "the command can connect to the real cluster on port {port}, which {reason}"
+        ));
     }
     let ports =
         if is_offline { "any port but the copy's" } else { "the ports of the real cluster" };
