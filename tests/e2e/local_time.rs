@@ -159,3 +159,28 @@ fn a_replay_and_a_snapshot_use_the_recorded_zone() {
         assert_eq!(own_hour(replica), "21");
     }
 }
+
+#[test]
+fn an_unknown_zone_is_refused_and_never_replaces_the_recorded_one() {
+    let mut desk = Desk::new();
+    let check = |zone: &str| format!("TZDIR=$PWD TZ='{zone}' rqd -check data");
+    for zone in ["Europe/Berlin", ":Europe/Berlin", "CEST", "/absent"] {
+        desk.expect(&check(zone), 1, "is no time zone on this machine");
+    }
+    for zone in ["", "UTC", "Etc/UTC", ":/etc/localtime", "WET0", "<+00>0", BERLIN] {
+        desk.ok(&check(zone));
+    }
+    let mut empty = Node::builder().variable("TZ", "Europe/Nowhere").errors_expected().spawn();
+    assert_eq!(empty.process().wait(std::time::Duration::from_secs(60)).code(), Some(1));
+
+    let mut node = Node::builder().flags(["-node-id=1"]).variable("TZ", BERLIN).start();
+    create_hours(&node);
+    node.stop();
+    node.set_variable("TZ", "Europe/Nowhere");
+    node.restart();
+    store_hour(&node);
+    assert_eq!(stored_hours(&node), "14");
+    desk.connect(&node);
+    let (code, output) = desk.run("rqctl status");
+    assert!(code != 0 && output.contains("TZ=Europe/Nowhere is no time zone"), "{output}");
+}

@@ -2,7 +2,7 @@
 #
 #   docker build -f bins/rqd/package/Dockerfile -t rq:0.13.0 .
 
-# Needs Rust, a C compiler and CA certificates.
+# Needs Rust, a C compiler, CA certificates and time zones.
 ARG BUILD_IMAGE=rust:1.100-bookworm
 # Needs a shell with the usual commands, libgcc, and a glibc that is no older than that of BUILD_IMAGE.
 ARG BASE_IMAGE=debian:bookworm-slim
@@ -27,6 +27,7 @@ RUN if ! command -v ssh && command -v apt-get; then \
     fi
 RUN id 1000 2>/dev/null || echo 'rq:x:1000:1000:rq:/rqlite/file:/bin/sh' >>/etc/passwd
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /usr/share/zoneinfo /usr/share/zoneinfo
 COPY --from=build /source/LICENSE /usr/share/doc/rq/copyright
 COPY --from=build /source/crates/server/rq-http/NOTICES /usr/share/doc/rq/
 COPY --from=build /source/target/release/rqd /source/target/release/rqctl /source/target/release/rqsh \

@@ -198,7 +198,8 @@ fn is_empty_node(cli: &Cli) -> bool {
     config::data_directory(&cli.args).is_ok_and(|directory| has_no_cluster(&directory))
 }
 
-fn has_no_cluster(directory: &Path) -> bool {
+/// Whether a data directory is known to belong to no cluster.
+pub(crate) fn has_no_cluster(directory: &Path) -> bool {
     match fs::read(directory.join("node.json")) {
         Ok(bytes) => {
             let identity = serde_json::from_slice::<Value>(&bytes);

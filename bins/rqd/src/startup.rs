@@ -37,6 +37,7 @@ mod signals;
 mod stalls;
 mod supervisor;
 mod undelivered;
+mod zone;
 
 use std::{path::Path, process::ExitCode, sync::Arc, thread, time::Duration};
 
@@ -126,6 +127,7 @@ async fn serve(
     mut signals: Signals,
 ) -> Result<(), String> {
     log_start(invocation, &config);
+    zone::check_at_start(&config)?;
     let supervisor = Supervisor::find();
     let backups = backups::read(&config)?;
     let changes = changes::read(&config)?;
@@ -349,6 +351,7 @@ async fn open_store(
     let environment = || Environment {
         network: Arc::clone(network) as _,
         zone: zone.clone(),
+        is_zone_unknown: zone::unknown().is_some(),
         ..Environment::real()
     };
     let mut opened = Node::open(options::node_options(config, users), environment()).await;

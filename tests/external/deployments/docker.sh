@@ -180,6 +180,7 @@ dockerfile() {
   has_notes 'first\+second'
   prints '^1000$' docker exec rq id -u
   prints '^rq$' docker exec rq id -un
+  docker exec --env TZ=Europe/Berlin rq rqd -check /tmp/zone
   docker exec rq rqctl status --profile here
 }
 

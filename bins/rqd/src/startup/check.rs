@@ -25,6 +25,7 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
     let checked = [
         own_addresses(config),
         join_addresses(config),
+        super::zone::check(),
         users(config),
         https(config),
         internode(config),

@@ -52,6 +52,7 @@ pub(super) fn describe(config: &Config, backups: Option<&BackupConfig>, node: &N
         limits: migration_limits(&config.limits).as_object().cloned(),
         adaptive_limits: adaptive_limits(&config.limits).into_iter().map(str::to_owned).collect(),
         memory_bytes: config.limits.memory,
+        unknown_zone: super::zone::unknown(),
     };
     let bases =
         rq_node::recovery_bases(&config.data_directory, &node.cluster_id().unwrap_or_default());

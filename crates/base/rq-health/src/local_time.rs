@@ -26,6 +26,14 @@ pub fn problem(cluster: &Cluster) -> Option<Problem> {
     Some(Problem::new(what, advice).rated(Check::Settings, Severity::Warning))
 }
 
+/// The problem of a member whose machine lacks the zone that `TZ` names.
+pub(crate) fn unknown_zone(member: &Member) -> Option<Problem> {
+    let name = member.details()?.setup.as_ref()?.unknown_zone.as_ref()?;
+    let what = format!("TZ={name} is no time zone on the machine of node {}", member.node.id);
+    let advice = "correct the name, install the package tzdata, or unset TZ, and restart the node";
+    Some(Problem::new(what, advice).rated(Check::Settings, Severity::Warning))
+}
+
 fn local_time(member: &Member) -> Option<&LocalTime> {
     member.details()?.local_time.as_ref()
 }

@@ -65,6 +65,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     }
     problems.extend(without_archive(cluster).map(|it| it.rated(Check::Backups, Severity::Warning)));
     problems.extend(settings::differences(cluster));
+    problems.extend(cluster.members.iter().filter_map(local_time::unknown_zone));
     problems.extend(local_time::problem(cluster));
     problems.extend(cluster.members.iter().flat_map(ambiguous_retention));
     problems.extend(certificates::problems(cluster));

@@ -1,8 +1,8 @@
 //! A container image, written as an OCI archive without a container engine.
 //!
 //! Besides the programs, it contains what rqlite's Helm chart expects: a shell, a few commands, and the entry point
-//! under rqlite's name. The shell (busybox), the C library and the CA certificates come from
-//! Debian packages.
+//! under rqlite's name. The shell (busybox), the C library, the CA certificates and the time
+//! zones come from Debian packages.
 
 use std::{
     fs,
@@ -18,7 +18,7 @@ use super::{PROGRAMS, VERSION, packages::copy, read, sha256, tool, write};
 use crate::{cli::Processor, failure::Failure};
 
 /// The Debian packages from which files are taken.
-const FROM_DEBIAN: [&str; 3] = ["busybox-static", "ca-certificates", "libc6"];
+const FROM_DEBIAN: [&str; 4] = ["busybox-static", "ca-certificates", "libc6", "tzdata"];
 
 /// The package of GCC's runtime library, whose license is in a package with a versioned name.
 const GCC_RUNTIME: &str = "libgcc-s1";
@@ -181,7 +181,7 @@ fn link(target: &str, path: &Path) -> Result<(), Failure> {
     symlink(target, path).map_err(Failure::system(format!("linking {}", path.display())))
 }
 
-/// Adds busybox, the shared libraries and the public CA certificates, with their licenses.
+/// Adds busybox, the shared libraries, the time zones and the public CA certificates, with their licenses.
 fn add_from_debian(processor: Processor, work: &Path, root: &Path) -> Result<(), Failure> {
     let debian = download(processor, work)?;
     copy(&find_extracted(&debian, "bin/busybox"), &root.join("bin/busybox"), 0o755)?;
@@ -190,6 +190,8 @@ fn add_from_debian(processor: Processor, work: &Path, root: &Path) -> Result<(),
         let licence = format!("usr/share/doc/{package}/copyright");
         copy(&debian.join(&licence), &root.join(&licence), 0o644)?;
     }
+    let zones = debian.join("usr/share/zoneinfo");
+    tool::run(Command::new("cp").arg("--archive").arg(zones).arg(root.join("usr/share")))?;
     let folder = debian.join("usr/share/ca-certificates/mozilla");
     let failed = || Failure::system(folder.display().to_string());
     let entries = fs::read_dir(&folder).map_err(failed())?;

@@ -35,6 +35,9 @@ pub struct Setup {
     pub adaptive_limits: Vec<String>,
     /// The memory from which the node derives its limits.
     pub memory_bytes: Option<u64>,
+    /// The value of `TZ`, if the machine has no such time zone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unknown_zone: Option<String>,
 }
 
 /// The flags with which a node forms a cluster.

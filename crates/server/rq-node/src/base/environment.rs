@@ -53,6 +53,8 @@ pub struct Environment {
     pub sqlite_number: u32,
     /// The time zone of the machine. SQL uses the zone that the cluster has recorded instead.
     pub zone: rq_sqlite::Zone,
+    /// Whether `zone` is UTC only because the machine lacks the configured zone. The node then votes for none.
+    pub is_zone_unknown: bool,
     /// Identifies the machine's current boot. Without an ID, every start counts as a reboot.
     pub boot_id: Option<String>,
     /// Makes entries fail or crash the node.
@@ -77,6 +79,7 @@ impl Environment {
                 .split('.')
                 .fold(0, |number, part| number * 1000 + part.parse().unwrap_or(0)),
             zone: rq_sqlite::Zone::of_machine(),
+            is_zone_unknown: false,
             boot_id: boot_id(),
             #[cfg(test)]
             world: None,

@@ -50,9 +50,10 @@ impl LocalTimeStatus {
     }
 }
 
-/// What a node tells the others about the zone of its machine.
-pub(crate) fn machine_report(environment: &Environment) -> ZoneReport {
-    ZoneReport::of(&environment.zone, environment.clock.now_ms())
+/// What a node tells the others about the zone of its machine; `None` if that is unknown.
+pub(crate) fn machine_report(environment: &Environment) -> Option<ZoneReport> {
+    (!environment.is_zone_unknown)
+        .then(|| ZoneReport::of(&environment.zone, environment.clock.now_ms()))
 }
 
 /// Compares the zones until the node stops.
@@ -78,6 +79,7 @@ async fn check(node: &Maintainer) -> bool {
     if readers.local_time().zone() == environment.zone {
         return true;
     }
+    let Some(own_report) = machine_report(environment) else { return true };
 
     let has_other_leader =
         consensus.leader().is_some_and(|leader| leader.id != node.base.identity.name);
@@ -102,7 +104,7 @@ async fn check(node: &Maintainer) -> bool {
 
     let reports = poll_voters(node).await;
     let recorded = ZoneReport::of(&readers.local_time().zone(), environment.clock.now_ms());
-    if !is_agreed(&recorded, &machine_report(environment), &reports) {
+    if !is_agreed(&recorded, &own_report, &reports) {
         return true;
     }
     let proposed = node.serving.writes.batcher.propose_zone(environment.zone.clone()).await;
@@ -113,7 +115,7 @@ async fn check(node: &Maintainer) -> bool {
 }
 
 /// The zones of the other voters, and of the members that will vote once they have caught up.
-/// An unreachable member has `None`.
+/// A member that is unreachable, or does not know its zone, has `None`.
 async fn poll_voters(node: &Maintainer) -> Vec<Option<ZoneReport>> {
     let identity = &node.base.identity;
     let mut members = node.replication.consensus.members();

@@ -418,7 +418,7 @@ impl Inner {
             parking: Some(Box::new(self.state.engine.parking.report())),
             rules: self.base.environment.rules,
             sqlite: self.base.environment.sqlite_field(),
-            zone: Some(local_time::machine_report(&self.base.environment)),
+            zone: local_time::machine_report(&self.base.environment),
         }
     }
 }

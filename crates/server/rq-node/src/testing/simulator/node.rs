@@ -110,6 +110,7 @@ pub(crate) fn simulated(seed: u64) -> Environment {
         cores: 2,
         fixed_costs: Some(fixed_cost),
         zone: rq_sqlite::Zone::default(),
+        is_zone_unknown: false,
         ..Environment::real()
     }
 }
