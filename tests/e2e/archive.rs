@@ -447,8 +447,11 @@ fn nodes_serve_reads_from_the_archive_alone() {
     ];
     let mut past = Process::start(binaries::rqctl(), &words);
     wait(|| !past.stderr().is_empty());
+    let announcement = past.stderr().concat();
+    let password = crate::desk::after(&announcement, "RQ_PASSWORD=").split(' ').next().unwrap();
     let shell = Command::new(binaries::rqsh())
-        .args(["--host", &address, "-c", "SELECT a FROM t"])
+        .env("RQ_PASSWORD", password)
+        .args(["--host", &address, "--user", "reader", "-c", "SELECT a FROM t"])
         .output()
         .unwrap();
     assert_eq!(shell.stdout, b"a\n1\n", "{shell:?} {:?}", past.stderr());

@@ -84,15 +84,16 @@ impl TemporaryNode {
         Self::start_with(rqd, None, flags, conditions).await
     }
 
-    /// Starts a node with additional flags that allows anonymous reads at `address`.
+    /// Starts a node with additional flags whose only user is `reader`, who may read at `address`.
     pub(crate) async fn start_for_readers(
         rqd: &Path,
         address: &str,
+        reader: Credentials,
         flags: &[&str],
     ) -> Result<Self, Failure> {
         Self::start_with(
             rqd,
-            Some(address),
+            Some((address, reader)),
             &[flags, &["-log-level", "warn"]].concat(),
             &ClusterConditions::default(),
         )
@@ -101,7 +102,7 @@ impl TemporaryNode {
 
     async fn start_with(
         rqd: &Path,
-        public: Option<&str>,
+        public: Option<(&str, Credentials)>,
         flags: &[&str],
         conditions: &ClusterConditions,
     ) -> Result<Self, Failure> {
@@ -110,19 +111,26 @@ impl TemporaryNode {
         };
         let folder = ScratchDirectory::create().map_err(failed)?;
         let [http, raft] = free_addresses().map_err(failed)?;
-        let http = public.map_or(http, str::to_owned);
-        let password = random_word()?;
+        let (http, credentials, permissions) = if let Some((address, reader)) = public {
+            (address.to_owned(), reader, json!(["query", "status", "ready", "ui"]))
+        } else {
+            (
+                http,
+                Credentials { user: "drill".to_owned(), password: random_word()? },
+                json!(["all"]),
+            )
+        };
         let (users, secret) = (folder.path().join("users.json"), folder.path().join("secret"));
-        let mut all = vec![json!({ "username": "drill", "password": password, "perms": ["all"] })];
-        all.extend(
-            public.map(|_| json!({ "username": "*", "perms": ["query", "status", "ready", "ui"] })),
-        );
-        fs::write(&users, json!(all).to_string()).map_err(failed)?;
+        let Credentials { user, password } = &credentials;
+        let all = json!([
+            { "username": user, "password": password, "perms": permissions },
+            { "username": "*", "perms": ["ready"] },
+        ]);
+        fs::write(&users, all.to_string()).map_err(failed)?;
         fs::write(&secret, random_word()?).map_err(failed)?;
         for file in [&users, &secret] {
             fs::set_permissions(file, fs::Permissions::from_mode(0o600)).map_err(failed)?;
         }
-        let credentials = Credentials { user: "drill".to_owned(), password };
         let hosts = vec![http.parse::<Host>()?];
         let (tls, limits) = (TlsOptions::default(), TimeLimits::default());
         let client =
@@ -242,7 +250,7 @@ fn free_addresses() -> io::Result<[String; 2]> {
 }
 
 /// Returns 32 unpredictable characters.
-fn random_word() -> Result<String, Failure> {
+pub(crate) fn random_word() -> Result<String, Failure> {
     let mut bytes = [0; 16];
     let filled = SystemRandom::new().fill(&mut bytes);
     filled
