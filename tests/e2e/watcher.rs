@@ -6,7 +6,10 @@ use rq_tests::{Process, binaries, free_addresses};
 use rusqlite::Connection;
 use rustix::process::Signal;
 
-use crate::{desk::Desk, members::wait};
+use crate::{
+    desk::{Desk, after},
+    members::wait,
+};
 
 pub(crate) const WATCH: &str = "rqctl archive watch data vault";
 pub(crate) const SQLITE: &str = "sqlite3 -cmd '.timeout 60000'";
@@ -265,4 +268,24 @@ fn a_prefix_is_verified_and_restored_as_of_a_time() {
     ] {
         desk.expect(&format!("rqctl {line}"), code, text);
     }
+}
+
+#[test]
+fn an_encrypted_database_is_a_failure_until_it_is_skipped() {
+    let (desk, (address, _)) = (Desk::new(), free_addresses());
+    create(&desk, &["a.db"]);
+    desk.ok(r"cd data; seq 999 | tee secret.db text text-wal >/dev/null; printf '\067\177\006\202' > secret.db-wal");
+    let output = desk.expect(&format!("{WATCH} --once"), 1, "secret.db is not archived");
+    assert_eq!(archived(&desk, "a.db"), "a.db");
+    let flag = after(&output, "and add ");
+    desk.expect(&format!("{WATCH} --once {flag}"), 0, "archived 1 database");
+    desk.expect(&format!("{WATCH} -- echo running"), 1, "running");
+
+    // The failure outlasts the WAL.
+    let watcher = start(&desk, &["--metrics-addr", &address]);
+    wait_for(&watcher, "--skip-file");
+    desk.ok("rm data/secret.db-wal");
+    let metric = "rq_archive_writing{database=\"secret.db\"} 0";
+    wait("no metric", || desk.ok(&format!("curl -sf http://{address}/metrics")).contains(metric));
+    stop(watcher, 1);
 }

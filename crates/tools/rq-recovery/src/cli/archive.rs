@@ -144,7 +144,7 @@ pub struct ArchiveServe {
     /// Restore point to serve: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, an ID like tx5012, or a hold
     #[arg(long, value_name = "POINT", default_value = "latest")]
     pub at: RecoveryTarget,
-    /// Address to listen on; anyone who can reach it can read the data
+    /// Address to listen on. Clients need the password that is printed, or that --password-file or `RQ_PASSWORD` supplies
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:4011")]
     pub listen: SocketAddr,
     /// Path of rqd [default: next to this program, or in PATH]
@@ -171,6 +171,9 @@ pub struct ArchiveWatch {
     /// Accept that the databases behind the symbolic links that match are not archived; may be repeated
     #[arg(long, value_name = "GLOB", value_parser = pattern)]
     pub skip_link: Vec<String>,
+    /// Accept that the files that match are not archived, such as an encrypted database; may be repeated
+    #[arg(long, value_name = "GLOB", value_parser = pattern)]
+    pub skip_file: Vec<String>,
     /// First restore every database that is archived but missing
     #[arg(long)]
     pub restore: bool,

@@ -256,6 +256,12 @@ impl Watcher {
         self.scanner.errors().into_iter().chain(orphans).collect()
     }
 
+    /// The relative paths of the files that have had a SQLite WAL, but are no databases that this
+    /// process can read. Each has one of the [`Self::search_errors`].
+    pub fn unreadable_databases(&self) -> Vec<String> {
+        self.scanner.unreadable.iter().cloned().collect()
+    }
+
     fn add_new_files(&mut self) {
         let options = &self.resources.options;
         for name in self.scanner.scan(options, &|name| self.files.contains_key(name)) {

@@ -17,6 +17,8 @@ use std::{
 use super::{Selection, WatchOptions, source::FileStamp};
 
 const MAGIC: &[u8; 16] = b"SQLite format 3\0";
+/// The first bytes of a WAL, for both byte orders of its checksums. Encryption leaves them as they are.
+const WAL_MAGICS: [[u8; 4]; 2] = [[0x37, 0x7f, 0x06, 0x82], [0x37, 0x7f, 0x06, 0x83]];
 /// The size of the smallest database.
 const PAGE_BYTES_MIN: u64 = 512;
 /// How long a listing is trusted. Overwriting another file with a database does not change the directory.
@@ -34,6 +36,9 @@ pub(super) struct Scanner {
     listings: BTreeMap<String, Listing>,
     /// The links that lead to unarchived databases, by relative path, each with one such database.
     linked: BTreeMap<String, PathBuf>,
+    /// The relative paths of the files that cannot be read, but have had a WAL. A file stays listed
+    /// after its application has removed the WAL.
+    pub(super) unreadable: BTreeSet<String>,
     next_scan: Option<Instant>,
 }
 
@@ -51,6 +56,8 @@ struct Listing {
 
 enum FileKind {
     Database,
+    /// A file with a WAL that cannot be read as a database, as if it is encrypted.
+    Unreadable,
     Undecided,
     Other,
 }
@@ -66,18 +73,23 @@ impl Scanner {
 
     pub(super) fn errors(&self) -> Vec<String> {
         let errors = self.listings.values().flat_map(|listing| &listing.errors);
-        errors.cloned().chain(self.link_errors()).collect()
+        let unreadable = self.unreadable.iter().map(|name| {
+            format!(
+                "{name} is not archived: it has a SQLite WAL, but is encrypted, damaged or not readable for this user. \
+                 Back it up in another way, and add {}",
+                rq_text::command_line(&["--skip-file", &exact_pattern(name)])
+            )
+        });
+        errors.cloned().chain(self.link_errors()).chain(unreadable).collect()
     }
 
     pub(super) fn link_errors(&self) -> impl Iterator<Item = String> {
         self.linked.iter().map(|(link, database)| {
-            // The wildcard stands for the characters that a pattern cannot have.
-            let pattern = format!("/{}", link.replace(['[', '{', '\\'], "?"));
             format!(
                 "{link} is a symbolic link, so {} is not archived. Replace the link with a bind mount, \
                  or give its target a watcher of its own and add {}",
                 database.display(),
-                rq_text::command_line(&["--skip-link", &pattern])
+                rq_text::command_line(&["--skip-link", &exact_pattern(link)])
             )
         })
     }
@@ -121,8 +133,15 @@ impl Scanner {
                     None => examine(&path),
                 };
                 match kind {
+                    Ok(FileKind::Unreadable) => _ = self.unreadable.insert(name.clone()),
+                    Ok(FileKind::Database) => _ = self.unreadable.remove(&name),
+                    _ => {}
+                }
+                match kind {
                     Ok(FileKind::Database) if link.is_none() => found.push(name),
-                    Ok(FileKind::Database | FileKind::Undecided) => listing.candidates.push(name),
+                    Ok(FileKind::Database | FileKind::Unreadable | FileKind::Undecided) => {
+                        listing.candidates.push(name);
+                    }
                     Ok(FileKind::Other) => {}
                     Err(error) => listing.record_error(&path, &error),
                 }
@@ -138,6 +157,7 @@ impl Scanner {
             }
             self.listings.insert(prefix, listing);
         }
+        self.unreadable.retain(|name| options.path.join(name).exists());
         self.next_scan = Some(Instant::now() + PAUSE_MAX.min(began.elapsed() * PAUSE_FACTOR));
         found
     }
@@ -239,13 +259,44 @@ fn is_auxiliary(name: &str, is_directory: bool) -> bool {
     endings.iter().any(|ending| name.ends_with(ending))
 }
 
+/// The pattern that matches a relative path.
+fn exact_pattern(name: &str) -> String {
+    // The wildcard stands for the characters that a pattern cannot have.
+    format!("/{}", name.replace(['[', '{', '\\'], "?"))
+}
+
+/// The first bytes of the file that would be the WAL of `database`.
+fn read_wal_magic(database: &Path) -> io::Result<[u8; 4]> {
+    let mut wal = database.as_os_str().to_owned();
+    wal.push("-wal");
+    // Opening a pipe would block.
+    if !fs::metadata(&wal)?.is_file() {
+        return Err(ErrorKind::NotFound.into());
+    }
+    let mut magic = [0; 4];
+    File::open(wal)?.read_exact(&mut magic).map(|()| magic)
+}
+
 fn examine(path: &Path) -> io::Result<FileKind> {
     let stamp = FileStamp::of(path)?;
     if stamp.bytes >= PAGE_BYTES_MIN {
         let mut header = Vec::new();
-        File::open(path)?.take(MAGIC.len() as u64).read_to_end(&mut header)?;
+        let read = File::open(path)
+            .and_then(|file| file.take(MAGIC.len() as u64).read_to_end(&mut header));
         if header == MAGIC {
             return Ok(FileKind::Database);
+        }
+        match (read_wal_magic(path), read) {
+            (Ok(magic), _) if WAL_MAGICS.contains(&magic) => return Ok(FileKind::Unreadable),
+            (Err(error), Err(_)) if error.kind() == ErrorKind::PermissionDenied => {
+                return Ok(FileKind::Unreadable);
+            }
+            (_, Err(error)) => return Err(error),
+            // The first commit fills the WAL, and does not change the directory.
+            (Err(error), _) if error.kind() == ErrorKind::UnexpectedEof => {
+                return Ok(FileKind::Undecided);
+            }
+            _ => {}
         }
     }
     Ok(if stamp.bytes == 0 || stamp.age() < GROWTH_TIME {

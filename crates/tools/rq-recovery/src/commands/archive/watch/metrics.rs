@@ -119,6 +119,9 @@ fn render(state: &WatchState, file_name: &str) -> String {
             let value = value(&file.archive);
             text.push_str(&format!("rq_archive_{metric}{{database=\"{label}\"}} {value}\n"));
         }
+        for name in state.unreadable.iter().filter(|_| metric == "writing") {
+            text.push_str(&format!("rq_archive_{metric}{{database=\"{}\"}} 0\n", label(name)));
+        }
     }
 
     text.push_str(STALLED_HEADER);

@@ -22,6 +22,8 @@ pub(super) struct WatchState {
     /// The databases by relative path. A single watched file has the empty path.
     pub(super) files: BTreeMap<String, FileStatus>,
     pub(super) search_errors: Vec<String>,
+    /// The relative paths of the databases that cannot be read. Each also has a search error.
+    pub(super) unreadable: Vec<String>,
     pub(super) is_closing: bool,
     polled: Instant,
 }
@@ -40,6 +42,7 @@ impl Monitor {
         let initial = WatchState {
             files,
             search_errors: Vec::new(),
+            unreadable: Vec::new(),
             is_closing: false,
             polled: Instant::now(),
         };
@@ -54,6 +57,7 @@ impl Monitor {
                 let state = WatchState {
                     files: watcher.status(),
                     search_errors: watcher.search_errors(),
+                    unreadable: watcher.unreadable_databases(),
                     is_closing,
                     polled: Instant::now(),
                 };
@@ -249,6 +253,7 @@ mod tests {
             let mut state = WatchState {
                 files,
                 search_errors: Vec::new(),
+                unreadable: Vec::new(),
                 is_closing: false,
                 polled: Instant::now(),
             };

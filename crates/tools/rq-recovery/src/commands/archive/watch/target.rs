@@ -49,9 +49,11 @@ pub(super) async fn resolve(
                 "{archive} is the archive of a single database, but {name} is a directory; use another location"
             ));
         }
-        let patterns = Patterns::new(&args.pattern);
-        let is_selected =
-            move |name: &str| patterns.is_empty() || patterns.matches(name.as_bytes());
+        let (patterns, skipped) = (Patterns::new(&args.pattern), Patterns::new(&args.skip_file));
+        let is_selected = move |name: &str| {
+            (patterns.is_empty() || patterns.matches(name.as_bytes()))
+                && !skipped.matches(name.as_bytes())
+        };
         (Selection::Directory(Arc::new(is_selected)), path.join(".rq-archive"))
     } else if args.pattern.is_empty() {
         let scratch = path.with_added_extension("rq-archive");
