@@ -54,10 +54,16 @@ fn every_backup_is_encrypted_to_the_recipients_of_the_profile() {
     }
 
     for flags in ["--profile public --no-encrypt", "--profile private"] {
-        desk.ok(&format!("rqctl backup create plain.db --force {flags}"));
-        assert!(!is_encrypted(&desk, "plain.db"), "{flags}");
+        desk.ok(&format!("mkdir -p p; rqctl backup create p/plain.db --force {flags}"));
+        assert!(!is_encrypted(&desk, "p/plain.db"), "{flags}");
     }
-    desk.expect("rqctl backup create b/plain.db", 0, "is not encrypted, unlike");
+    for flags in ["b/plain.db", "b/ --dry-run", "b/"] {
+        desk.expect(&format!("rqctl backup create {flags}"), 11, "or --no-encrypt");
+    }
+    desk.ok("test $(ls -A b | wc -l) = 2; rqctl backup create b/plain.db --no-encrypt");
+    desk.expect("rqctl backup create b/next.db", 0, "is not encrypted, unlike");
+    desk.ok("for n in 1 2 3; do rqsh -c 'UPDATE t SET v = v'; rqctl backup create b/$n.db --profile public; done");
+    desk.expect("rqctl backup create b/last.db", 11, "or --no-encrypt");
     desk.expect("rqctl backup create f.age --profile public --no-encrypt", 2, "ends in .age");
     desk.expect("rqctl backup create f.db --encrypt-to ''", 2, "--encrypt-to");
 }
@@ -160,4 +166,48 @@ fn a_password_is_sent_only_after_the_host_has_accepted_plain_http() {
         let (code, output) = run(command, port);
         assert_eq!(code, 0, "{output}");
     }
+}
+
+#[test]
+fn a_served_archive_needs_its_password() {
+    let desk = Desk::new();
+    watcher::create(&desk, &["a.db"]);
+    desk.ok(&format!("{} --once; echo own > password", watcher::WATCH));
+    for (supply, is_random) in [
+        ("", true),
+        ("export RQ_PASSWORD=own;", false),
+        ("export RQ_PASSWORD_FILE=password;", false),
+    ] {
+        let output = desk.ok(&format!(
+            r#"{supply} : > log; rqctl archive serve vault/a.db --listen 127.0.0.1:0 2> log & pid=$!
+            trap 'kill $pid; wait' EXIT
+            until grep -q Ctrl-C log; do kill -0 $pid; sleep 0.1; done; cat log
+            connect=$(sed -n 's/.*Connect with: //p' log); host=${{connect#*--host }}
+            curl -s -w 'anonymous %{{http_code}}\n' "${{host%% *}}/db/query?level=none&q=SELECT+1"
+            eval "$connect -c 'SELECT upper(v) FROM t'""#
+        ));
+        assert!(output.contains("anonymous 401") && output.contains("A.DB"), "{output}");
+        assert_eq!(output.contains("RQ_PASSWORD="), is_random, "{output}");
+    }
+}
+
+#[test]
+fn the_printed_steps_erase_the_words_of_a_full_text_index() {
+    let (desk, node) = start();
+    for (name, module) in [("[new search]", "fts5"), ("old", "fts4")] {
+        for sql in [
+            format!("CREATE VIRTUAL TABLE {name} USING {module}(body)"),
+            format!("INSERT INTO {name} VALUES ('printer'), ('zwiebelgasse')"),
+            format!("DELETE FROM {name} WHERE rowid = 2"),
+        ] {
+            node.execute(&serde_json::json!([sql]).to_string());
+        }
+    }
+    let has_word = || String::from_utf8_lossy(&node.get("/db/backup").body).contains("wiebelgasse");
+    node.execute(r#"["VACUUM"]"#);
+    assert!(has_word());
+    let output = desk.ok("rqctl history forget --until now --confirm history");
+    fs::write(desk.path("erase.sql"), after(&output, "repeat this command: ")).unwrap();
+    desk.ok("rqsh < erase.sql");
+    assert!(!has_word());
 }

@@ -20,7 +20,8 @@ const NO_CHECKPOINTS: &str = "disallowed pragma: wal_checkpoint: the node checkp
 
 /// The [`Refusal`] of `PRAGMA secure_delete`.
 pub const NO_SECURE_DELETE: &str = "disallowed pragma: secure_delete: it would erase nothing, and nothing was run. \
-    To erase rows, delete them, run VACUUM and then rqctl history forget, which lists the remaining copies";
+    To erase rows, delete them, run INSERT INTO NAME(NAME) VALUES ('optimize') for each full-text index NAME, \
+    then VACUUM, and then rqctl history forget, which lists the remaining copies";
 
 /// Why a text is refused as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
