@@ -248,3 +248,53 @@ fn only_the_host_of_a_webhook_is_shown() {
     let mistyped = desk.expect("rqd -check -cdc-config htps://a/pearl data", 1, "htps://a/");
     assert!(!mistyped.contains("pearl"), "{mistyped}");
 }
+
+#[test]
+fn a_repeated_user_and_a_variable_as_a_password_are_refused() {
+    let desk = Desk::new();
+    let check = "rqd -check -auth users.json data";
+    for (name, password, code, text) in [
+        ("app", "other", 1, r#"entries 1 and 2 are both for user "app""#),
+        ("ops", "$db_password", 1, "looks like a variable"),
+        ("ops", "%PW%", 1, "looks like a variable"),
+        ("App", "$ecret", 0, "is valid"),
+    ] {
+        let entry = format!(r#", {{"username": "{name}", "password": "{password}"}}]"#);
+        write(&desk, "users.json", &format!("{}{entry}", USERS.trim_end_matches(']')));
+        desk.expect(check, code, text);
+    }
+}
+
+#[test]
+fn auth_check_fails_for_a_wrong_password() {
+    let mut desk = Desk::new();
+    let users = r#"[{"username": "app", "password": "pearl", "perms": ["all"]},
+        {"username": "new", "password": "pearl"}, {"username": "*", "perms": ["ready"]}]"#;
+    write(&desk, "users.json", users);
+    let node = Node::builder().flags(["-auth", &desk.name("users.json")]).start();
+    desk.connect(&node);
+    for user in ["app", "new"] {
+        desk.ok(&format!("RQ_PASSWORD=pearl rqctl auth check --user {user}"));
+    }
+    for user in ["app", "stranger"] {
+        let check = format!("RQ_PASSWORD=wrong rqctl auth check --user {user}");
+        desk.expect(&check, 4, "the login has failed");
+    }
+    desk.ok("rqctl auth check");
+}
+
+#[test]
+fn a_backup_cannot_have_the_name_of_one_of_our_files() {
+    let desk = Desk::new();
+    let check = |name: &str, timestamp: bool| {
+        let store = serde_json::json!({ "dir": desk.name("backups"), "name": name });
+        let config = serde_json::json!({ "type": "file", "interval": "1h", "timestamp": timestamp, "sub": store });
+        format!("rqd -check -auto-backup '{config}' data")
+    };
+    for name in ["METADATA.json", "a.db.manifest.json", "a.pinned", ".lock"] {
+        desk.expect(&check(name, false), 1, "cannot be the name of a backup");
+        desk.expect(&format!("rqctl backup create {name}"), 2, "cannot be the name of a backup");
+    }
+    desk.ok(&check("METADATA.json", true));
+    desk.ok(&check("metadata.db", false));
+}

@@ -8,6 +8,7 @@ use rq_terminal::{
     keyring,
     report::{Report, table},
     settings::Settings,
+    terminal::warn,
 };
 use serde_json::json;
 
@@ -34,17 +35,27 @@ enum Extent {
     Allowed,
 }
 
+/// What the probes have found.
+struct ProbeResult {
+    found: Vec<(&'static str, Extent)>,
+    /// Whether a refusal has named the missing permission, which rq does only for the right password.
+    is_logged_in: bool,
+}
+
 /// Checks which permissions are granted.
-async fn permissions(client: &Client) -> Result<Vec<(&'static str, Extent)>, Failure> {
+async fn permissions(client: &Client) -> Result<ProbeResult, Failure> {
     client.prefer_ready_host().await;
-    let mut found = Vec::new();
+    let (mut found, mut is_logged_in) = (Vec::new(), false);
     for (permission, path, method) in PROBES {
         let request = Request { method, effect: Effect::Read, ..Request::get(path) };
         let response = client.send(request).await?;
         let is_restricted =
             response.headers().get(headers::DETAIL).is_some_and(|it| it == headers::RESTRICTED);
         let extent = match response.status().as_u16() {
-            401 => Extent::Denied,
+            401 => {
+                is_logged_in |= response.headers().contains_key(headers::DETAIL);
+                Extent::Denied
+            }
             405 if is_restricted => Extent::Restricted,
             405 => Extent::Allowed,
             _ => {
@@ -57,12 +68,18 @@ async fn permissions(client: &Client) -> Result<Vec<(&'static str, Extent)>, Fai
         };
         found.push((permission, extent));
     }
-    Ok(found)
+    Ok(ProbeResult { found, is_logged_in })
 }
 
-/// `auth check`. Fails if there is no permission at all.
+/// `auth check`. Fails if the login has failed, or if there is no permission at all.
 pub(super) async fn check(context: &Context) -> Result<(), Failure> {
-    let found = permissions(&context.client()?).await?;
+    let client = context.client()?;
+    let ProbeResult { found, is_logged_in } = permissions(&client).await?;
+    // A wrong password still gets the anonymous permissions.
+    let is_unproven = match client.anonymous().filter(|_| !is_logged_in) {
+        Some(anonymous) => permissions(&anonymous).await?.found == found,
+        None => false,
+    };
     let allowed: Vec<_> = found
         .iter()
         .filter(|(_, extent)| *extent == Extent::Allowed)
@@ -88,13 +105,22 @@ pub(super) async fn check(context: &Context) -> Result<(), Failure> {
         text: table(&["PERMISSION", "ALLOWED"], found.iter().map(row)),
         names: allowed,
     })?;
-    if found.iter().all(|(_, extent)| *extent == Extent::Denied) {
-        return Err(Failure::new(
-            Exit::Unauthorized,
-            "the credentials are missing or wrong: they grant no permissions",
-        ));
-    }
-    Ok(())
+    let denied = found.iter().filter(|(_, extent)| *extent == Extent::Denied).count();
+    let message = if denied == found.len() && is_logged_in {
+        "the password is right, but the user has none of these permissions"
+    } else if denied == found.len() {
+        "the credentials are missing or wrong: they grant no permissions"
+    } else if is_unproven && denied > 0 {
+        "the login has failed: the user or the password is wrong, and these are the permissions of anonymous clients"
+    } else {
+        if is_unproven {
+            warn(
+                "the password was not checked, because anonymous clients have these permissions too",
+            );
+        }
+        return Ok(());
+    };
+    Err(Failure::new(Exit::Unauthorized, message))
 }
 
 /// `auth login`.
@@ -105,7 +131,7 @@ pub(super) async fn login(context: &Context) -> Result<(), Failure> {
     let (client, user) = (Client::new(options.clone())?, &credentials.user);
     // A wrong password still gets the anonymous permissions, so compare with those.
     let open = permissions(&Client::new(Options { credentials: None, ..options })?).await?;
-    if permissions(&client).await? == open {
+    if permissions(&client).await?.found == open.found {
         let message = format!(
             "the password for {user} is wrong, or grants nothing beyond anonymous access; it was not saved"
         );

@@ -1,5 +1,5 @@
 //! Edits a users file, keeping whatever it does not change. As for a node, keys match regardless of case, and of two
-//! entries or keys with the same name the last one counts.
+//! keys with the same name the last one counts.
 
 use std::{
     fs::File,

@@ -135,6 +135,13 @@ impl Client {
         })
     }
 
+    /// Returns this client without its credentials; `None` if it has none.
+    pub fn anonymous(&self) -> Option<Self> {
+        self.options.credentials.as_ref()?;
+        let options = Options { credentials: None, ..Options::clone(&self.options) };
+        Some(Self { options: Arc::new(options), ..self.clone() })
+    }
+
     /// Returns a client with the same options for one member of the cluster; see [`Client::for_members`].
     ///
     /// # Errors

@@ -119,17 +119,16 @@ fn missing_keys_are_empty_and_never_inherited() {
 }
 
 #[test]
-fn the_last_entry_for_a_user_wins() {
-    let fixture = open(
-        r#"[{"username": "a", "password": "old", "perms": ["all"]},
-            {"username": "*", "perms": ["all"]},
-            {"username": "*", "perms": ["ready"]},
-            {"username": "a", "password": "new", "perms": ["query"]}]"#,
-    )
-    .unwrap();
-    assert!(!fixture.allows("a:old", Permission::Query));
-    assert!(fixture.allows("a:new", Permission::Query));
-    assert!(!fixture.allows("a:new", Permission::Execute));
+fn a_repeated_name_is_refused() {
+    let open_with = |name: &str| {
+        let entry = format!(r#"{{"username": "{name}", "password": "p"}}"#);
+        open(format!(r#"[{entry}, {{"username": "A", "password": "p"}}, {entry}]"#))
+    };
+    for name in ["a", "*"] {
+        let error = open_with(name).err().expect(name).to_string();
+        assert!(error.contains(&format!("entries 1 and 3 are both for user {name:?}")), "{error}");
+    }
+    assert!(open_with("").is_ok());
 }
 
 #[test]
@@ -228,7 +227,7 @@ fn a_hashed_password_works_and_the_hash_itself_does_not() {
 #[test]
 fn a_node_finds_its_own_password_unless_it_is_a_hash() {
     let fixture = open(format!(
-        r#"[{{"username": "a", "password": "old"}}, {{"username": "b", "password": "{HASH_OF_SESAME}"}},
+        r#"[{{"username": "b", "password": "{HASH_OF_SESAME}"}},
             {{"username": "a", "password": "new"}}]"#
     ))
     .unwrap();
@@ -397,6 +396,9 @@ fn a_placeholder_or_a_foreign_hash_does_not_become_the_password() {
         "app-${PW}!",
         "${file:/run/pw}",
         "$APP_PW2",
+        "$db_password",
+        "$adminPw",
+        "%PW%",
         "$(cat pw)",
         "{{ pw }}",
         "$2b$12$abcdefghijklmnopqrstuv",
@@ -404,7 +406,10 @@ fn a_placeholder_or_a_foreign_hash_does_not_become_the_password() {
         let error = open_with(password).err().expect(password).to_string();
         assert!(error.contains(r#"user "a" looks like"#) && !error.contains(password), "{error}");
     }
-    for password in ["$ecret", "PA$$WORD", "$100", "$", "a${b", "x${}y", "{pw}", "a$(b)c"] {
+    for password in [
+        "$ecret", "%abc%", "%50%", "$pass!", "PA$$WORD", "$100", "$", "a${b", "x${}y", "{pw}",
+        "a$(b)c",
+    ] {
         assert!(open_with(password).unwrap().allows(&format!("a:{password}"), Permission::Query));
     }
 }
