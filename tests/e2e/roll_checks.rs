@@ -123,9 +123,12 @@ fn a_new_problem_stops_the_roll_unless_it_is_accepted() {
     let mut nodes = voters(&[]);
     let changed = ["-check-interval=7s"];
     let line = roll_line(&nodes, "--settle 0");
-    let output = assert_stops(&line, &mut nodes, &changed, "add --accept=settings\n");
-    let accepting = continuation(&output).replace("--yes", "--yes --accept=settings");
-    assert_completes(&accepting, &mut nodes, &changed);
+    // The roll does not wait for its timeout, which is longer than that of `finish`.
+    let mut roll = Roll::start(&line, "1h");
+    roll.restart(&mut nodes, &changed);
+    let (code, output) = roll.finish();
+    assert!(code == Some(11) && output.contains("add --accept=settings\n"), "{output}");
+    assert_completes(continuation(&output), &mut nodes, &changed);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! `node roll`: restarts the members one at a time, for as long as the cluster gets no worse.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::OnceLock, time::Duration};
 
 use rq_api::{duration::GoDuration, membership::MemberAction, params::Params};
 use rq_client::Client;
@@ -34,6 +34,8 @@ use crate::cli::{NodeState, Roll};
 const HOLD_MARGIN: Duration = Duration::from_secs(60);
 /// After this time, the log says what a restarted node still lacks.
 const QUIET_WAIT: Duration = Duration::from_secs(30);
+/// How long settings may differ while the members learn of a restart.
+const SETTINGS_GRACE: Duration = Duration::from_secs(5);
 /// The exit code with which `ssh` reports a lost connection. The remote command may still run.
 const SSH_FAILURE: i32 = 255;
 
@@ -56,6 +58,8 @@ struct Rollout<'a> {
     restarted: Vec<Value>,
     /// The read replicas that were unreachable, and so are not restarted.
     skipped: Vec<String>,
+    /// The values of `--accept` for the changed settings that have stopped the roll.
+    changed_settings: OnceLock<BTreeSet<&'static str>>,
 }
 
 /// `node roll`.
@@ -95,6 +99,7 @@ pub(super) async fn run(
         pending,
         restarted: Vec::new(),
         skipped,
+        changed_settings: OnceLock::new(),
     };
     interruption::set_remainder("the current node may still restart");
     let result = unless_stopped(Box::pin(rollout.restart_all())).await;
@@ -112,8 +117,13 @@ pub(super) async fn run(
     let result = result.map_err(|failure| {
         let command = rollout.continuation();
         data["continue"] = json!(command);
+        let advice = if rollout.changed_settings.get().is_some() {
+            "If it is not, correct the node's settings, and remove that flag below. Then"
+        } else {
+            "Correct the cause, and"
+        };
         let message = format!(
-            "the roll stopped after {} of {nodes}: {}\nCorrect the cause, and continue with: {command}",
+            "the roll stopped after {} of {nodes}: {}\n{advice} continue with: {command}",
             rollout.restarted.len(),
             failure.message
         );
@@ -323,11 +333,29 @@ impl Rollout<'_> {
         let mut waiting = WaitIndicator::begin(self.context.progress());
         let mut obstacle = Failure::new(Exit::NotReady, "it did not respond in time");
         let (mut healthy_since, mut first_start) = (None, None);
+        let mut differing_since = None;
         let mut explain_at = Some(Instant::now() + QUIET_WAIT);
         loop {
             let limit =
                 if healthy_since.is_some() { Instant::now() + self.within } else { deadline };
-            match timeout_at(limit, Box::pin(self.check_cluster(id, drained))).await {
+            let checked = timeout_at(limit, Box::pin(self.check_cluster(id, drained))).await;
+            match &checked {
+                Ok(Ok((_, findings)))
+                    if !findings.is_empty() && findings.iter().all(Finding::is_setting) =>
+                {
+                    if differing_since.get_or_insert_with(Instant::now).elapsed() >= SETTINGS_GRACE
+                    {
+                        self.changed_settings
+                            .get_or_init(|| findings.iter().map(|it| it.kind).collect());
+                        return Err(worsened(id, findings));
+                    }
+                }
+                _ => differing_since = None,
+            }
+            let judge = |(cluster, findings): (Cluster, Vec<Finding>)| {
+                if findings.is_empty() { Ok(cluster) } else { Err(worsened(id, &findings)) }
+            };
+            match checked.map(|result| result.and_then(judge)) {
                 Ok(Ok(cluster)) => {
                     let start = start_time(cluster.member(id)?).unwrap_or_default();
                     if first_start.get_or_insert_with(|| start.to_owned()) != start {
@@ -365,8 +393,12 @@ impl Rollout<'_> {
         }
     }
 
-    /// Checks that the node has restarted, and that the cluster is no worse than before the roll.
-    async fn check_cluster(&self, id: &str, drained: &Drained) -> Result<Cluster, Failure> {
+    /// Checks that the node has restarted, and finds what makes the cluster worse than before the roll.
+    async fn check_cluster(
+        &self,
+        id: &str,
+        drained: &Drained,
+    ) -> Result<(Cluster, Vec<Finding>), Failure> {
         let is_accepted = |kind: &str| self.args.accept.iter().any(|accepted| accepted == kind);
         let cluster = self.check_restart(id, drained).await?;
         let member = cluster.member(id)?;
@@ -388,7 +420,7 @@ impl Rollout<'_> {
         findings.extend(unverified.filter(|finding| !self.baseline.explains(finding)));
         let outage = self.store_outage(&cluster, id);
         findings.retain(|finding| outage.is_worsened_by(finding) && !is_accepted(finding.kind));
-        if findings.is_empty() { Ok(cluster) } else { Err(worsened(id, &findings)) }
+        Ok((cluster, findings))
     }
 
     /// The failures of stores that no restart can have caused, because a node that still runs its
@@ -454,9 +486,11 @@ impl Rollout<'_> {
         let within = format!("--within={}", GoDuration::from(self.within));
         let settle = format!("--settle={}", GoDuration::from(self.args.settle));
         let baseline = format!("--baseline={}", self.baseline);
-        let accept = format!("--accept={}", self.args.accept.join(","));
+        let mut kinds: Vec<_> = self.args.accept.iter().map(String::as_str).collect();
+        kinds.extend(self.changed_settings.get().into_iter().flatten().copied());
+        let accept = format!("--accept={}", kinds.join(","));
         let mut words = vec!["node", "roll", &only, &within, &settle, &baseline, "--yes"];
-        if !self.args.accept.is_empty() {
+        if !kinds.is_empty() {
             words.push(&accept);
         }
         let roll = self.context.command(&words);

@@ -17,6 +17,9 @@ use crate::{cli::Roll, commands::monitoring::tls};
 /// The words that change with a measured number.
 const UNITS: [&str; 10] = ["B", "kB", "MB", "GB", "TB", "PB", "day", "days", "entry", "entries"];
 
+/// The words of the problems about an `-archive` or `-auto-backup` that only some voters have.
+const DEPENDS_ON_LEADER: &str = "while one of these nodes is the leader";
+
 /// A fact that makes the cluster worse if it is new.
 #[derive(Clone, Debug)]
 pub(super) struct Finding {
@@ -48,6 +51,13 @@ impl Finding {
 
     fn caused_by(self, cause: Option<&'static str>) -> Self {
         Self { cause, ..self }
+    }
+
+    /// Whether the fact follows from the configuration of the nodes, so that waiting cannot cure it.
+    pub(super) fn is_setting(&self) -> bool {
+        let is_missing_flag = self.node.is_some() || self.message.contains(DEPENDS_ON_LEADER);
+        [Check::Settings.name(), Check::Auth.name()].contains(&self.kind)
+            || (self.kind == Check::Backups.name() && is_missing_flag)
     }
 
     /// The fact that nothing else is known about a node.
