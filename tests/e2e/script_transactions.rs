@@ -155,6 +155,17 @@ fn a_reload_beyond_a_budget_commits_singly() {
     desk.expect("rqsh --transaction -f s.sql", 3, "steps");
     desk.ok("rqsh -f s.sql");
     assert_eq!(node.value("SELECT count(*) FROM docs"), 30_000);
+
+    // Its rows are printed once, and each statement keeps its parameters.
+    let script = format!(
+        ".param set :n 1\nDELETE FROM docs;\nINSERT INTO log VALUES (:n);\nSELECT 42;\n.print loading\n\
+         .param set :n 2\n{}INSERT INTO log VALUES (:n);\n",
+        fill.repeat(10)
+    );
+    fs::write(desk.path("s.sql"), script).unwrap();
+    assert_eq!(desk.ok("rqsh --no-header -f s.sql"), "42\nloading");
+    assert_eq!(node.value("SELECT count(*) FROM docs"), 30_000);
+    assert_eq!(node.value("SELECT group_concat(text) FROM log"), "1,2");
 }
 
 #[test]
@@ -296,4 +307,61 @@ fn a_plan_needs_no_values() {
         0,
         "SEARCH users",
     );
+}
+
+#[test]
+fn no_command_and_no_failure_lets_a_real_table_replace_a_temporary_one() {
+    let (node, desk) = start(&[]);
+    let create = "CREATE TEMP TABLE docs (owner);";
+    for (flags, script, message) in [
+        ("", format!("{create}\n.batch DELETE FROM docs WHERE owner > 0"), "main."),
+        ("", format!("{create}\n.at weak SELECT * FROM docs"), "main."),
+        ("--keep-going", format!("{create} DELETE FROM docs; DROP TABLE docs;"), "main.docs"),
+        (
+            "--keep-going",
+            format!("BEGIN; {create} INSERT INTO nowhere VALUES (1); COMMIT; DELETE FROM docs;"),
+            "main.docs",
+        ),
+    ] {
+        fs::write(desk.path("s.sql"), &script).unwrap();
+        let (code, output) = desk.run(&format!("rqsh -y {flags} -f s.sql"));
+        assert!(code != 0 && output.contains(message), "{script}: {output}");
+        assert_eq!(state(&node), UNCHANGED, "{script}");
+    }
+
+    // The advice works, and a temporary table need not be used.
+    let script =
+        format!("{create}\n.batch DELETE FROM main.docs WHERE owner > 1;\nDROP TABLE docs;");
+    fs::write(desk.path("s.sql"), script).unwrap();
+    desk.ok("rqsh -y -f s.sql");
+    assert_eq!(state(&node), "1,2 / 1 / ");
+}
+
+#[test]
+fn a_rowid_outlasts_an_insert_that_adds_no_row() {
+    let (node, desk) = start(&[]);
+    let script = |second| {
+        format!(
+            "INSERT INTO users (name) VALUES ('Alan');\n{second};\n\
+             .param set :id last_insert_rowid()\nINSERT INTO log VALUES (:id);"
+        )
+    };
+    fs::write(desk.path("s.sql"), script("INSERT OR IGNORE INTO users VALUES (1, '')")).unwrap();
+    desk.ok("rqsh -f s.sql");
+    assert_eq!(state(&node), "1,2,3 / 1,2 / 3");
+
+    desk.ok("rqsh -c 'CREATE TABLE tags (name PRIMARY KEY) WITHOUT ROWID'");
+    fs::write(desk.path("s.sql"), script("INSERT INTO tags VALUES ('new')")).unwrap();
+    assert!(desk.run("rqsh -f s.sql").1.contains("put BEGIN before the insert"));
+    assert_eq!(node.value("SELECT group_concat(text) FROM log"), "3");
+}
+
+#[test]
+fn a_command_after_begin_sees_the_earlier_writes() {
+    let (node, desk) = start(&[]);
+    let script = "DELETE FROM docs; INSERT INTO log VALUES (41);\nBEGIN;\n.dump d.sql\nINSERT INTO log VALUES (42); COMMIT;";
+    fs::write(desk.path("s.sql"), script).unwrap();
+    desk.ok("rqsh -f s.sql");
+    assert!(fs::read_to_string(desk.path("d.sql")).unwrap().contains("(41)"));
+    assert_eq!(state(&node), "1,2 /  / 41,42");
 }

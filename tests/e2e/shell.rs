@@ -430,10 +430,9 @@ fn session_pragmas_apply_to_later_statements() {
         "PRAGMA foreign_keys = ON; PRAGMA foreign_keys = OFF; {orphan} SELECT count(*) AS n FROM c;"
     );
     assert_eq!(rqsh(&node, &[], &script), (0, "n\n1\n".to_owned(), String::new()));
-    let script = "CREATE TEMP TABLE b AS SELECT * FROM c; DROP TABLE c;";
-    let (code, _, error) = rqsh(&node, &[], script);
-    assert!(code == 2 && error.contains("put BEGIN before"), "{code}: {error}");
-    assert_eq!(rqsh(&node, &["--no-header", "-c", "SELECT count(*) FROM c"], "").1, "1\n");
+    let script =
+        "CREATE TEMP TABLE b AS SELECT * FROM c; DROP TABLE c; SELECT count(*) AS n FROM b;";
+    assert_eq!(rqsh(&node, &[], script), (0, "n\n1\n".to_owned(), String::new()));
 }
 
 #[test]

@@ -9,12 +9,15 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use rq_sql::{
     access::{Access, access},
-    classify::{Kind, kind},
+    classify::{Kind, creates_temporary, kind},
     export::created_table,
     foreign_keys::{ENFORCE_EXCEPT_DROP, TableRemoval},
     script::Reason,
 };
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
 
 use crate::{
     catalog::CommandId,
@@ -22,7 +25,8 @@ use crate::{
     script::{Item, ItemKind},
     server::Server,
     session::{
-        Enclosure, EnclosureCause, FailureCause, Postponement, ScriptKnowledge, Transaction,
+        EnclosedStep, Enclosure, EnclosureCause, FailureCause, Postponement, ScriptKnowledge,
+        Transaction,
     },
     shell::Shell,
     sql, steps,
@@ -131,8 +135,8 @@ impl Shell {
             .transaction
             .get_or_insert_with(|| Transaction { start, ..Transaction::default() });
         let first_place = self.scripts.places.first().cloned().flatten();
-        self.session.enclosure =
-            Some(Enclosure::new(cause, first_place.unwrap_or_else(|| self.scripts.place())));
+        let place = first_place.unwrap_or_else(|| self.scripts.place());
+        self.session.enclosure = Some(Enclosure::new(cause, place, &self.session.parameters));
     }
 
     /// Whether a failed write should be run again together with the rest of its script.
@@ -231,7 +235,7 @@ impl Shell {
 
         self.last.failure_cause = FailureCause::Other;
         let group = self.connection.own_writes.begin_group();
-        let committed = self.try_commit();
+        let committed = self.allow_unused_temporary().and_then(|()| self.try_commit());
         self.connection.record_writes(group, &committed);
         if self.session.transaction.is_none() {
             self.session.enclosure = None;
@@ -253,35 +257,49 @@ impl Shell {
         }
     }
 
+    /// Moves an enclosure to the server if it ends by creating a temporary object. The node refuses such a request.
+    fn allow_unused_temporary(&mut self) -> Result<(), Failure> {
+        let last = self.session.transaction.as_ref().and_then(|open| open.statements.last());
+        if last.is_some_and(|statement| creates_temporary(&statement.sql)) {
+            self.move_to_server()?;
+        }
+        Ok(())
+    }
+
     /// Keeps an item that has joined the enclosure, in case that must be repeated.
     fn record_step(&mut self, item: &Item) {
-        let Some(Enclosure { items, .. }) = &mut self.session.enclosure else { return };
+        let Some(Enclosure { steps: Some(steps), .. }) = &mut self.session.enclosure else {
+            return;
+        };
         match item.command() {
-            // The earlier statements would be bound to other values.
-            Some((CommandId::Param, _)) => *items = None,
+            Some((CommandId::Param, _)) => {
+                steps.push(EnclosedStep::Parameters(self.session.parameters.clone()));
+            }
             None | Some((CommandId::Import, _)) => {
-                items
-                    .iter_mut()
-                    .for_each(|items| items.push((Arc::clone(&self.scripts.name), item.clone())));
+                steps.push(EnclosedStep::Item(Arc::clone(&self.scripts.name), item.clone()));
             }
             Some(_) => {}
         }
     }
 
+    /// The statements of the open transaction whose rows have been printed.
+    fn printed_statements(&self) -> impl Iterator<Item = &str> {
+        let count = self.session.live().map_or(0, |live| live.affected.len());
+        let statements = self.session.transaction.iter().flat_map(|open| &open.statements);
+        statements.take(count).map(|it| it.sql.as_str()).filter(|text| sql::prints_rows(text))
+    }
+
     /// Whether the enclosure has failed only because of its size, and its items can run again without showing twice.
     fn may_repeat(&self) -> bool {
-        let Some(items) = self.session.enclosure.as_ref().and_then(|open| open.items.as_ref())
-        else {
-            return false;
-        };
-        let has_printed = self.session.live().is_some()
-            && items.iter().any(|(_, item)| sql::prints_rows(&item.text));
-        self.last.failure_cause == FailureCause::Limit && !has_printed
+        self.last.failure_cause == FailureCause::Limit
+            && self.session.enclosure.as_ref().is_some_and(|open| open.steps.is_some())
+            && self.printed_statements().all(|text| access(text) != Access::Write)
     }
 
     /// Runs the items of the enclosure again, and encloses only those that cannot be committed without it.
     fn repeat_enclosure(&mut self) -> Result<(), Failure> {
-        let items = self.session.enclosure.take().and_then(|open| open.items).unwrap_or_default();
+        let mut printed_queries = self.printed_statements().count();
+        let steps = self.session.enclosure.take().and_then(|open| open.steps).unwrap_or_default();
         self.session.later_pragmas.clear();
         self.discard_transaction();
         self.session.settle();
@@ -292,13 +310,22 @@ impl Shell {
         let (name, plan) = (Arc::clone(&self.scripts.name), std::mem::take(&mut self.scripts.plan));
         // The end of the input counts as part of its script.
         self.scripts.depth += 1;
-        let done = items.into_iter().try_for_each(|(script, item)| {
-            self.scripts.name = script;
-            let done = self.run_step(&item, Self::run_item_of_script);
-            done.inspect_err(|_| {
-                let place = self.scripts.place();
-                self.scripts.failed_at.get_or_insert(place);
-            })
+        let done = steps.into_iter().try_for_each(|step| match step {
+            EnclosedStep::Parameters(parameters) => {
+                self.session.parameters = parameters;
+                Ok(())
+            }
+            EnclosedStep::Item(_, item) if printed_queries > 0 && sql::prints_rows(&item.text) => {
+                printed_queries -= 1;
+                Ok(())
+            }
+            EnclosedStep::Item(script, item) => {
+                self.scripts.name = script;
+                self.run_step(&item, Self::run_item_of_script).inspect_err(|_| {
+                    let place = self.scripts.place();
+                    self.scripts.failed_at.get_or_insert(place);
+                })
+            }
         });
         self.scripts.depth -= 1;
         (self.scripts.name, self.scripts.plan) = (name, plan);
@@ -392,11 +419,16 @@ impl Shell {
             return self.commit_enclosure().map_err(|failure| self.scripts.locate(failure));
         }
         // At the prompt, the user's COMMIT or ROLLBACK decides for the whole.
-        if self.invocation.is_interactive {
-            self.session.enclosure = None;
+        let message = self.scripts.missing_commit();
+        if let Some(Enclosure { start, .. }) =
+            self.session.enclosure.take_if(|_| self.invocation.is_interactive)
+        {
+            warn(&format!(
+                "{message}; your COMMIT or ROLLBACK decides for all statements from {start} on"
+            ));
             return Ok(());
         }
-        Err(self.abandon_enclosure(Failure::new(Exit::Sql, "the last BEGIN has no COMMIT")))
+        Err(self.abandon_enclosure(Failure::new(Exit::Sql, message)))
     }
 
     /// Whether the transaction may write children before their parents, so that only its end can be checked.

@@ -148,9 +148,8 @@ impl Shell {
 
         review.rule_out_dump();
         review.add("BEGIN");
-        let count = self.session.live().map_or(0, |live| live.affected.len());
-        let earlier = self.session.transaction.iter().flat_map(|open| &open.statements).take(count);
-        let earlier = earlier.map(|it| it.sql.as_str()).filter(|text| Review::affects_later(text));
+        let earlier = self.session.live().into_iter().flat_map(|live| &live.reviewed);
+        let earlier = earlier.map(String::as_str);
         earlier.chain(texts).for_each(|text| review.add(text));
         review.pragma().map(drop).map_err(|undecided| refusal(&undecided))
     }

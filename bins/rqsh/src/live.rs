@@ -12,7 +12,7 @@ use rq_client::{
     Executed, Statement, Transaction as ServerTransaction, TransactionError, TransactionMode,
     TransactionOptions, Value,
 };
-use rq_sql::foreign_keys::{DEFER_ORPHAN_CHECK, ENFORCE_EXCEPT_DROP};
+use rq_sql::foreign_keys::{DEFER_ORPHAN_CHECK, ENFORCE_EXCEPT_DROP, Review};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -353,6 +353,8 @@ impl Shell {
         if let Some(live) = &mut self.open_transaction().live {
             let counts = results.iter().zip(&changes_rows);
             live.affected.extend(counts.map(|(it, is_dml)| is_dml.then_some(it.rows_affected)));
+            let executed = sent.iter().take(results.len()).map(|one| &one.sql);
+            live.reviewed.extend(executed.filter(|text| Review::affects_later(text)).cloned());
         }
         Execution { changes_rows, ..self.print_results(results, took) }
     }

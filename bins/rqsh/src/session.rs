@@ -154,10 +154,19 @@ pub(crate) struct Enclosure {
     pub(crate) savepoints: Savepoints,
     /// Set once its commit has failed on a foreign key.
     pub(crate) postponement: Option<Postponement>,
-    /// Its statements and imports with the names of their scripts, as long as they could also commit singly.
-    pub(crate) items: Option<Vec<(Arc<str>, Item)>>,
+    /// Its steps so far, if they could also commit singly.
+    pub(crate) steps: Option<Vec<EnclosedStep>>,
     /// How long it has waited for a pipe.
     pub(crate) waited: Duration,
+}
+
+/// What is needed to run a step of an [`Enclosure`] again.
+#[derive(Debug)]
+pub(crate) enum EnclosedStep {
+    /// A statement or an import of the script with this name.
+    Item(Arc<str>, Item),
+    /// The values of the bind parameters from here on.
+    Parameters(Parameters),
 }
 
 /// Why the shell has begun a transaction.
@@ -192,14 +201,14 @@ pub(crate) enum FailureCause {
 }
 
 impl Enclosure {
-    pub(crate) fn new(cause: EnclosureCause, start: Place) -> Self {
+    pub(crate) fn new(cause: EnclosureCause, start: Place, parameters: &Parameters) -> Self {
         let is_optional = matches!(cause, EnclosureCause::Planned(Reason::Reload(_)));
         Self {
             cause,
             start,
             savepoints: Savepoints::default(),
             postponement: None,
-            items: is_optional.then(Vec::new),
+            steps: is_optional.then(|| vec![EnclosedStep::Parameters(parameters.clone())]),
             waited: Duration::ZERO,
         }
     }
@@ -212,11 +221,13 @@ pub(crate) struct Live {
     pub(crate) open: Option<rq_client::Transaction>,
     /// One entry for each statement that has run: the rows that it affected, if it is DML.
     pub(crate) affected: Vec<Option<u64>>,
+    /// Those of the statements on which the review of later ones depends.
+    pub(crate) reviewed: Vec<String>,
 }
 
 impl Live {
     pub(crate) fn new(open: rq_client::Transaction) -> Self {
-        Self { open: Some(open), affected: Vec::new() }
+        Self { open: Some(open), affected: Vec::new(), reviewed: Vec::new() }
     }
 }
 
@@ -238,8 +249,9 @@ impl ShellState {
             return;
         }
         self.pragmas.append(&mut self.later_pragmas);
+        // The transaction has failed. A script that continues still means its temporary objects by their names.
         if self.carryover.is_in_transaction() {
-            self.carryover.add("ROLLBACK");
+            self.carryover.add("COMMIT");
         }
     }
 

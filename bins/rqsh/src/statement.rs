@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 use rq_client::Statement;
 use rq_sql::{
-    classify::{Kind, begins_with, kind},
+    classify::{Kind, begins_with, creates_temporary, kind},
     script::{Need, counter},
 };
 use rq_terminal::{
@@ -44,8 +44,18 @@ impl Shell {
         }
 
         let start = self.session.transaction_start();
-        if !self.session.carryover.drops_temporary_before(text, start) {
-            self.dispatch_statement(text)?;
+        if !self.session.carryover.is_in_transaction() {
+            self.scripts.last_begin = Some(self.scripts.place());
+        }
+        if !self.session.carryover.drops_temporary_before(text, start)
+            && let Err(failure) = self.dispatch_statement(text)
+        {
+            // A script that continues means the temporary object by its name, although that was refused.
+            let has_effect = creates_temporary(text) || kind(text) == Kind::Rollback;
+            if has_effect && self.session.transaction.is_none() {
+                self.session.carryover.add(text);
+            }
+            return Err(failure);
         }
         self.session.carryover.add(text);
 
@@ -146,6 +156,19 @@ impl Shell {
         Err(Failure::new(Exit::Usage, message))
     }
 
+    /// Refuses the SQL of a command if it needs a temporary object. It would use a permanent table of the same name.
+    ///
+    /// # Errors
+    /// The SQL needs such an object.
+    pub(crate) fn expect_no_temporary(&self, command: &str, text: &str) -> Result<(), Failure> {
+        let Some((_, need)) = self.session.carryover.temporary_need_of(text) else { return Ok(()) };
+        let message = format!(
+            ".{command} has its own transactions, which lack {need}: use a plain statement. For a permanent \
+             table, put main. before its name, or drop the temporary object first"
+        );
+        Err(Failure::new(Exit::Usage, message))
+    }
+
     /// Rejects savepoints on rqlite, whose transactions may skip a statement that fails.
     fn expect_savepoints(&mut self) -> Result<(), Failure> {
         if self.session.live().is_some() || self.connection.identify_server() == Some(Server::Rq) {
@@ -184,7 +207,7 @@ impl Shell {
             if !is_live {
                 return self.queue(statement);
             }
-        } else if rq_sql::classify::creates_temporary(text) {
+        } else if creates_temporary(text) {
             let message = "temporary objects last for one request, and this statement would be sent alone: put BEGIN before \
                            it and COMMIT after the statements that use it";
             return Err(Failure::new(Exit::Usage, message));

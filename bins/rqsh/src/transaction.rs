@@ -358,7 +358,7 @@ impl Shell {
                     Some(_) => format!("its transaction of {count} was rolled back"),
                     None => format!("{count} after it did not run"),
                 };
-                Err(transaction_error(&format!("the last BEGIN has no COMMIT: {fate}")))
+                Err(transaction_error(&format!("{}: {fate}", self.scripts.missing_commit())))
             }
         }
     }

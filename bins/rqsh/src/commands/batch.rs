@@ -10,6 +10,7 @@ use crate::{shell::Shell, words::split_words};
 /// `.batch`.
 pub(super) fn batch(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let words = words(arguments.rest).map_err(|reason| arguments.wrong(reason))?;
+    words.iter().try_for_each(|word| shell.expect_no_temporary("batch", word))?;
     let arguments = Arguments { words, ..arguments.clone() };
     run(shell, &arguments, async |context, args: Batch| batch::run(context, &args).await)
 }

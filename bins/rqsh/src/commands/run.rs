@@ -85,6 +85,7 @@ pub(super) fn at(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fai
     if sql::effect(text) != StatementEffect::Reads {
         return Err(arguments.wrong("read levels apply only to queries: SELECT, VALUES or EXPLAIN"));
     }
+    shell.expect_no_temporary("at", text)?;
     shell.run_immediately(bind(text.trim(), &shell.session.parameters)?, level)
 }
 

@@ -66,9 +66,12 @@ pub struct Carryover {
     savepoints: Savepoints<Arc<Temporaries>>,
     /// For each of [`COUNTERS`], the earliest transaction on which its value depends.
     counters: [Option<usize>; 3],
+    /// The last transaction with an insert that adds a row whenever it succeeds.
+    certain_insert: Option<usize>,
 }
 
 /// The start of a `CREATE` or `DROP`.
+#[expect(clippy::struct_excessive_bools, reason = "the clauses are independent of each other")]
 struct Definition {
     is_drop: bool,
     is_trigger: bool,
@@ -109,6 +112,12 @@ impl Carryover {
             let [rowid, changes, total] = &mut self.counters;
             if !begins_with(sql, &["update", "delete"]) {
                 *rowid = Some(origin);
+                let may_add_none = ["ignore", "conflict", "select"]
+                    .iter()
+                    .any(|word| mentions(sql, word) && has_keyword(sql, word));
+                if !may_add_none {
+                    self.certain_insert = Some(origin);
+                }
             }
             *changes = Some(origin);
             total.get_or_insert(origin);
@@ -138,6 +147,12 @@ impl Carryover {
             origin.filter(|_| calls(sql, name)).map(|origin| (origin, Need::Counter(name)))
         });
         counters.chain(self.temporary_need_of(sql)).min_by_key(|(origin, _)| *origin)
+    }
+
+    /// What the next statement needs if the latest inserts have added no row, with the position of its transaction.
+    pub(super) fn possible_need_of(&self, sql: &str) -> Option<(usize, Need)> {
+        let [name, ..] = COUNTERS;
+        self.certain_insert.filter(|_| calls(sql, name)).map(|origin| (origin, Need::Counter(name)))
     }
 
     /// Like [`Self::need_of`], for a session, which keeps its counters.

@@ -122,14 +122,21 @@ impl Survey {
                 self.undecided_step.get_or_insert(step);
             }
         }
-        if Self::needs_commit(sql) { self.add_commit() } else { self.add_command(sql) }
+        if Self::needs_commit(sql) && !self.carryover.is_in_transaction() {
+            self.add_commit();
+        } else {
+            self.add_command(sql);
+        }
     }
 
     /// Adds a command that needs and writes what the text `sql` would, which need not be a valid statement.
     pub fn add_command(&mut self, sql: &str) {
         let step = self.step();
         let transaction = self.step_at(self.carryover.transaction());
-        match self.carryover.need_of(sql) {
+        let possible =
+            self.carryover.possible_need_of(sql).filter(|(origin, _)| *origin >= self.reach);
+        let needs = self.carryover.need_of(sql).into_iter().chain(possible);
+        match needs.min_by_key(|(origin, _)| *origin) {
             Some((origin, need)) if origin < self.reach => {
                 self.lost.get_or_insert((step, need));
             }
@@ -150,11 +157,14 @@ impl Survey {
         self.carryover.add(sql);
     }
 
-    /// Adds a step before which the earlier ones must be committed, unless the script has begun a transaction.
+    /// Adds a step before which the earlier ones must be committed, except those of the script's own open transaction.
     pub fn add_commit(&mut self) {
+        let transaction = self.step_at(self.carryover.transaction());
+        if self.writes.as_ref().is_none_or(|writes| writes.end <= transaction) {
+            self.end_writes();
+        }
         self.carryover.add("");
         if !self.carryover.is_in_transaction() {
-            self.end_writes();
             self.reach = self.carryover.position();
         }
     }

@@ -88,6 +88,9 @@ fn a_counter_joins_only_the_statements_that_have_set_it() {
         &[(0, 1), (2, 3)],
     );
     check(&format!("{insert}; {insert}; SELECT total_changes()"), &[(0, 2)]);
+    let optional = "INSERT OR IGNORE INTO log VALUES (1); SELECT last_insert_rowid()";
+    check(&format!("{insert}; {optional}"), &[(0, 2)]);
+    check(&format!("{insert}; VACUUM; {optional}"), &[(2, 3)]);
     check(&format!("{insert}; CREATE TABLE t AS SELECT last_insert_rowid()"), &[(0, 1)]);
     check(
         &format!("{insert}; CREATE VIEW v AS SELECT last_insert_rowid(); SELECT 'changes()'"),

@@ -50,8 +50,11 @@ impl Marker {
             match &mut marker {
                 _ if MARKER_WORDS.contains(&word) => {}
                 None if is_known => {
-                    marker =
-                        Some(Self { is_down, separator: None, says_down: word.starts_with("down") })
+                    marker = Some(Self {
+                        is_down,
+                        separator: None,
+                        says_down: word.starts_with("down"),
+                    });
                 }
                 None => return None,
                 Some(marker) if is_known && marker.is_down == is_down => {}

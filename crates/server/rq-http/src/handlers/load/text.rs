@@ -212,7 +212,9 @@ pub(super) fn keep_result_of_script(results: &mut Vec<TimedOutcome>, first_failu
 /// Adds the position in the text to an error.
 pub(super) fn add_error_position(result: &mut TimedOutcome, text: &str) {
     let Outcome::Error(error) = &mut result.outcome else { return };
-    let (before, rest) = text.split_at_checked(result.failed_at).unwrap_or(("", text));
+    // A tool's PRAGMA is not part of the script.
+    let offset = result.failed_at.max(text.len() - without_enforcement(text).len());
+    let (before, rest) = text.split_at_checked(offset).unwrap_or(("", text));
     let line = before.bytes().filter(|byte| *byte == b'\n').count() + 1;
     let statement = statements(rest).find(|span| !span.is_empty);
     let (skipped, statement) = statement.map_or(("", ""), |span| (&rest[..span.start], span.text));
