@@ -87,9 +87,10 @@ fn changes_are_followed_and_resumed_after_the_node_was_killed() {
     let mut events = Lines::follow(node.http_addr(), "?since=0", &resumed);
     assert_eq!(events.next(), ":");
     assert_eq!(events.next(), "");
-    assert!(
-        events.next().strip_prefix("id: ").is_some_and(|id| id.parse::<u64>().unwrap() > index)
-    );
+    let id = events.next();
+    let (next, cluster) = id.strip_prefix("id: ").unwrap().split_once('@').unwrap();
+    assert!(next.parse::<u64>().unwrap() > index);
+    assert_eq!(Some(cluster), node.get("/nodes").header("x-rq-cluster"));
     assert!(events.next().starts_with("data: {\"index\":"));
 }
 
@@ -517,6 +518,62 @@ fn a_subscriber_that_resumes_on_another_cluster_gets_a_gap() {
     };
     assert!(resume("lost")["gap"].as_str().unwrap().contains("rebuilt"));
     assert_eq!(rows(&resume(node.get("/nodes").header("x-rq-cluster").unwrap())).len(), 1);
+}
+
+#[test]
+fn a_bare_index_gets_a_gap_only_where_it_could_be_that_of_a_lost_cluster() {
+    let desk = Desk::new();
+    let archive = desk.name("archive");
+    let builder = Node::builder().flags(["-node-id=1", "-record-changes"]).errors_expected();
+    let write = |node: &Node| {
+        let response =
+            node.post("/db/execute?raft_index", r#"["CREATE TABLE IF NOT EXISTS t (a)"]"#);
+        insert(node, "row");
+        response.json()["raft_index"].to_string()
+    };
+    let gap = |node: &Node, since: &str| {
+        let first = Lines::follow(node.http_addr(), &format!("?since={since}"), LINES).told();
+        first["gap"].as_str().map(str::to_owned)
+    };
+    let check = |node: &Node, index: &str| {
+        assert!(gap(node, index).unwrap().contains("X-Rq-Cluster"));
+        let nodes = node.get("/nodes");
+        assert_eq!(gap(node, &format!("{index}@{}", nodes.header("x-rq-cluster").unwrap())), None);
+        assert!(gap(node, &format!("{index}@lost")).unwrap().contains("other indexes"));
+    };
+
+    let mut node = builder.clone().flags(["-archive", &archive]).start();
+    let early = write(&node);
+    assert_eq!(gap(&node, &early), None);
+
+    node.stop();
+    let peers = json!([{ "id": "1", "address": node.raft_addr() }]);
+    fs::write(node.directory().join("raft/peers.json"), peers.to_string()).unwrap();
+    node.restart();
+    check(&node, &write(&node));
+    assert!(!gap(&node, &early).is_some_and(|reason| reason.contains("X-Rq-Cluster")));
+
+    node.stop();
+    let mut rebuilt = builder.flags(["-restore-from", &archive]).start();
+    check(&rebuilt, &write(&rebuilt));
+    rebuilt.stop();
+    rebuilt.restart();
+    check(&rebuilt, &write(&rebuilt));
+}
+
+#[test]
+fn a_subscriber_learns_that_renames_have_swapped_its_table() {
+    let node = Node::builder().flags(["-record-changes"]).start();
+    node.execute(r#"["CREATE TABLE t AS SELECT 1 AS a", "CREATE TABLE new AS SELECT 2 AS a"]"#);
+    let mut lines = Lines::follow(node.http_addr(), "?tables=t", LINES);
+    node.execute(r#"["ALTER TABLE t ADD b", "ALTER TABLE t RENAME a TO c"]"#);
+    node.execute(r#"["ALTER TABLE t RENAME TO old", "ALTER TABLE new RENAME TO t"]"#);
+
+    let entry = lines.told();
+    let events = entry["events"].as_array().unwrap();
+    let operations: Vec<_> = events.iter().map(|event| &event["op"]).collect();
+    assert_eq!(operations, ["DELETE", "INSERT"]);
+    assert!(events.iter().all(|event| event["error"].as_str().unwrap().contains("not listed")));
 }
 
 #[test]

@@ -508,6 +508,7 @@ impl Restore {
                 if let Some(rebuild) = &self.continues {
                     rebuild.record_inheritance(&node);
                 }
+                node.record_initial_restore().await;
             }
             Ok(false) => skip_restore(&node),
             // A backup that exists but is damaged never leads to an empty start.

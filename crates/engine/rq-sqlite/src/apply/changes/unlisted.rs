@@ -1,4 +1,4 @@
-//! Reports the rows that a change of the schema removes, adds or converts, or that VACUUM renumbers.
+//! Reports the rows that a change of the schema removes, adds, moves or converts, or that VACUUM renumbers.
 //!
 //! SQLite does not call the hook for these rows. The listener gets one change for the whole table, which has an error
 //! instead of values, so that a consumer knows which table to read again.
@@ -18,6 +18,8 @@ use crate::{
 };
 
 const DROPPED: &str = "the table was dropped; its rows are not listed";
+const RENAMED_AWAY: &str = "the table was renamed; its rows are not listed";
+const RENAMED_HERE: &str = "another table was given this name; its rows are not listed";
 const FILLED: &str = "the table was created from a SELECT; its rows are not listed";
 const CONVERTED: &str = "a column was altered; the converted values are not listed";
 const RENUMBERED: &str = "VACUUM has changed the row IDs; the rows are not listed";
@@ -33,6 +35,8 @@ pub(crate) type RowIdRanges = BTreeMap<String, (Option<i64>, Option<i64>)>;
 pub(super) enum UnlistedRows {
     /// The statement drops a table that has rows. The change is prepared while the table still exists.
     Dropped(RowChange),
+    /// The statement alters a table that has rows, and may rename it. Its root page stays the same.
+    Altered { removal: RowChange, root_page: i64 },
     /// The statement creates and fills the table with this name.
     Filled(String),
 }
@@ -51,10 +55,14 @@ impl ChangeRecorder {
             return (!exists(connection, table)).then(|| UnlistedRows::Filled(table.to_owned()));
         }
 
-        if facts.alters {
-            return None;
-        }
         let table = facts.redefines.as_deref()?;
+        if facts.alters {
+            let removal =
+                self.whole_table_change(connection, table, ChangeKind::Delete, RENAMED_AWAY)?;
+            let sql = "SELECT rootpage FROM main.sqlite_schema WHERE type = 'table' AND name = ?";
+            let root_page = connection.query_row(sql, [table], |row| row.get(0)).ok()?;
+            return Some(UnlistedRows::Altered { removal, root_page });
+        }
         self.whole_table_change(connection, table, ChangeKind::Delete, DROPPED)
             .map(UnlistedRows::Dropped)
     }
@@ -72,6 +80,18 @@ impl ChangeRecorder {
                     .skip(self.before_statement.changes)
                     .any(|listed| listed.table.name == change.table.name);
                 (!is_listed && !exists(connection, &change.table.name)).then_some(change)
+            }
+            UnlistedRows::Altered { removal, .. } if exists(connection, &removal.table.name) => {
+                None
+            }
+            UnlistedRows::Altered { removal, root_page } => {
+                self.hook.recorded().add(removal);
+                let sql =
+                    "SELECT name FROM main.sqlite_schema WHERE type = 'table' AND rootpage = ?";
+                let name = connection.query_row(sql, [root_page], |row| row.get::<_, String>(0));
+                name.ok().and_then(|name| {
+                    self.whole_table_change(connection, &name, ChangeKind::Insert, RENAMED_HERE)
+                })
             }
             UnlistedRows::Filled(table) => {
                 self.whole_table_change(connection, &table, ChangeKind::Insert, FILLED)

@@ -12,7 +12,7 @@ pub(super) const EVENTS: &str = "text/event-stream";
 pub(super) enum Framing {
     /// One JSON document per line.
     Lines,
-    /// Server-sent events, whose IDs are log indexes.
+    /// Server-sent events, whose IDs are log indexes, or `INDEX@CLUSTER`.
     Events,
 }
 
@@ -23,6 +23,8 @@ pub(super) struct Format {
     pub(super) tables: Vec<String>,
     pub(super) framing: Framing,
     pub(super) is_exact: bool,
+    /// What follows the index in the ID of an event.
+    pub(super) id_suffix: String,
 }
 
 impl Framing {
@@ -40,21 +42,21 @@ impl Framing {
             Self::Events => b":\n\n",
         }
     }
-
-    /// Appends the frame of the entry `index`, around the line that `write_line` appends.
-    fn write(self, out: &mut Vec<u8>, index: u64, write_line: impl FnOnce(&mut Vec<u8>)) {
-        if self == Self::Events {
-            out.extend_from_slice(format!("id: {index}\ndata: ").as_bytes());
-        }
-        write_line(out);
-        out.extend_from_slice(match self {
-            Self::Lines => b"\n",
-            Self::Events => b"\n\n",
-        });
-    }
 }
 
 impl Format {
+    /// Appends the frame of the entry `index`, around the line that `write_line` appends.
+    fn write_frame(&self, out: &mut Vec<u8>, index: u64, write_line: impl FnOnce(&mut Vec<u8>)) {
+        if self.framing == Framing::Events {
+            out.extend_from_slice(format!("id: {index}{}\ndata: ", self.id_suffix).as_bytes());
+        }
+        write_line(out);
+        out.extend_from_slice(match self.framing {
+            Framing::Lines => b"\n",
+            Framing::Events => b"\n\n",
+        });
+    }
+
     /// Appends an entry or a gap, unless the entry has changed no table that the client wants.
     pub(super) fn write(&self, out: &mut Vec<u8>, recorded: Recorded) {
         match recorded {
@@ -65,12 +67,12 @@ impl Format {
                 }
                 let values =
                     if self.is_exact { changes::Values::Exact } else { changes::Values::Plain };
-                self.framing.write(out, index, |out| {
+                self.write_frame(out, index, |out| {
                     changes::write_entry(out, index, clock_ms, &changes, values);
                 });
             }
             Recorded::Gap { index, reason } => {
-                self.framing.write(out, index, |out| changes::write_gap(out, index, &reason));
+                self.write_frame(out, index, |out| changes::write_gap(out, index, &reason));
             }
         }
     }

@@ -32,6 +32,10 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The reason of the gap for a client that resumes the stream of another cluster.
 const OTHER_CLUSTER: &str = "the cluster was rebuilt or recovered, and has other indexes";
 
+/// The reason of the gap for a client whose index could be that of another cluster.
+const UNNAMED_CLUSTER: &str = "the cluster was rebuilt or recovered, so this index may be that of the lost one; \
+    to resume without a gap, send back the response's X-Rq-Cluster header";
+
 /// The maximum number of concurrent change streams.
 pub(crate) const CHANGE_STREAMS_MAX: usize = 1024;
 
@@ -63,20 +67,20 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     };
 
     // The stream can begin only at an entry that this node has applied.
-    let mut since = match since(call) {
-        Ok(since) => since,
+    let (mut since, expected) = match since(call) {
+        Ok(start) => start,
         Err(message) => return error::bad_request(&message),
     };
     let cluster = node.cluster_id();
-    let mut initial_gap = None;
-    if since.is_some()
-        && let (Some(expected), Some(own)) = (call.head.headers.get(headers::CLUSTER), &cluster)
-        && expected.as_bytes() != own.as_bytes()
-    {
-        let index = node.applied_index();
-        initial_gap = Some(Recorded::Gap { index, reason: OTHER_CLUSTER.to_owned() });
-        since = Some(index);
-    }
+    let gap_reason = match (since, expected, &cluster) {
+        (Some(_), Some(expected), Some(own)) if expected != own => Some(OTHER_CLUSTER),
+        (Some(index), None, _) if node.may_have_reused(index) => Some(UNNAMED_CLUSTER),
+        _ => None,
+    };
+    let initial_gap = gap_reason.map(|reason| {
+        let index = *since.insert(node.applied_index());
+        Recorded::Gap { index, reason: reason.to_owned() }
+    });
     if let Some(since) = since
         && node.wait_applied(since, CATCH_UP_TIMEOUT).await.is_err()
     {
@@ -94,8 +98,11 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     let accept = call.head.headers.get(ACCEPT).and_then(|value| value.to_str().ok());
     let wants_events = accept.is_some_and(|accept| accept.contains(EVENTS));
     let framing = if wants_events { Framing::Events } else { Framing::Lines };
-    let format =
-        Format { tables: call.params.tables.clone(), framing, is_exact: call.params.exact };
+    // A browser may resume on any member, and those of 0.12.0 accept only an index.
+    let named = cluster.as_ref().filter(|_| wants_events && node.has_current_rules());
+    let id_suffix = named.map(|cluster| format!("@{cluster}")).unwrap_or_default();
+    let (tables, is_exact) = (call.params.tables.clone(), call.params.exact);
+    let format = Format { tables, framing, is_exact, id_suffix };
 
     let subscription = node.follow_changes(since.map_or(Start::Now, Start::After));
     let (parts, stream) = Parts::new(Budget::Changes, None);
@@ -131,12 +138,19 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     reply
 }
 
-/// The entry after which the stream begins. A browser that reconnects sends the ID of the last event it saw.
-fn since(call: &HttpCall<'_>) -> Result<Option<u64>, String> {
-    let last = call.head.headers.get("last-event-id").and_then(|value| value.to_str().ok());
-    let Some(text) = last.or(call.params.since.as_deref()) else { return Ok(None) };
+/// The entry after which the stream begins, and its cluster. A browser that reconnects sends the ID of the last event
+/// that it saw.
+fn since<'a>(call: &'a HttpCall<'_>) -> Result<(Option<u64>, Option<&'a str>), String> {
+    let header = |name: &str| call.head.headers.get(name).and_then(|value| value.to_str().ok());
+    let Some(text) = header("last-event-id").or(call.params.since.as_deref()) else {
+        return Ok((None, None));
+    };
+    let (index, cluster) = match text.split_once('@') {
+        Some((index, cluster)) => (index, Some(cluster)),
+        None => (text, header(headers::CLUSTER)),
+    };
     let wrong = |_| format!("since must be a Raft log index, not {text:?}");
-    text.parse().map(Some).map_err(wrong)
+    Ok((Some(index.parse().map_err(wrong)?), cluster))
 }
 
 impl ChangeStream {

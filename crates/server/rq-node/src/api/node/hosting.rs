@@ -64,6 +64,19 @@ impl Node {
         self.inner.serving.hosting.record_predecessor(end);
     }
 
+    /// Records that this node, as the leader, has given the cluster its initial database from a backup or an archive.
+    #[crate::boxed]
+    pub async fn record_initial_restore(&self) {
+        self.inner.serving.hosting.record_initial_restore().await;
+    }
+
+    /// Whether a lost cluster may have had another entry at this index: this one has restored itself, or was recovered.
+    pub fn may_have_reused(&self, index: u64) -> bool {
+        let term = self.inner.replication.consensus.term();
+        let is_recovered = term >= crate::control::cluster::recovery::TERM_LEAP;
+        self.inner.serving.hosting.last_certain_index(is_recovered).is_some_and(|last| index > last)
+    }
+
     /// Records that the operator has chosen the data that this node, as the leader, has just restored.
     #[crate::boxed]
     pub async fn record_restore(&self) {

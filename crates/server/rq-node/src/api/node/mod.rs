@@ -81,6 +81,11 @@ impl Node {
         self.inner.base.identity.id()
     }
 
+    /// Whether all members apply the rules of this release, so that none of them runs an older one.
+    pub fn has_current_rules(&self) -> bool {
+        self.inner.replication.consensus.rules() > crate::base::compatibility::PREVIOUS_RULES
+    }
+
     /// The leader, if known.
     pub fn leader(&self) -> Option<Member> {
         self.inner.replication.consensus.leader()

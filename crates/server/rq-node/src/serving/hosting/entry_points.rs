@@ -96,6 +96,14 @@ impl Hosting {
         self.mounts.leases.with_table(|table| table.history.predecessors.push(end));
     }
 
+    pub(crate) async fn record_initial_restore(&self) {
+        self.mounts.leases.record_initial_restore().await;
+    }
+
+    pub(crate) fn last_certain_index(&self, is_recovered: bool) -> Option<u64> {
+        self.mounts.leases.with_table(|table| table.last_certain_index(is_recovered))
+    }
+
     pub(crate) fn compare_archive_with(
         &self,
         compare: impl Fn() -> ArchiveComparison + Send + Sync + 'static,

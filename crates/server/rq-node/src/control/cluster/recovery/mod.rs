@@ -39,12 +39,12 @@ use rq_sqlite::EntryId;
 use rq_storage::{Files, Log, Position, UntouchedFiles, read_small, replace_small};
 
 pub use self::plan::{RecoveryBase, recovery_bases};
-pub(crate) use self::void::void_entries;
 use self::{
     peers_file::PeersFile,
     plan::Plan,
     survey::{MetadataHandler, Survey},
 };
+pub(crate) use self::{plan::TERM_LEAP, void::void_entries};
 use crate::{
     OpenError,
     base::{

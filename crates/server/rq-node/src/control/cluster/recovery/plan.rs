@@ -16,7 +16,7 @@ use crate::OpenError;
 const PLAN_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// How much the term of a recovery's entry exceeds that of the preceding entry. Elections never advance that far, so
 /// the term alone identifies a recovery.
-const TERM_LEAP: u64 = 1_000_000;
+pub(crate) const TERM_LEAP: u64 = 1_000_000;
 
 /// The prefix of the directories in `raft/` that keep the files from before each recovery.
 pub(super) const SAVED_PREFIX: &str = "before-recovery-";

@@ -47,6 +47,16 @@ impl LeaseTable {
         ends.any(|end| end.cluster == cluster && term <= end.term && index <= end.index)
     }
 
+    /// The index after which a lost cluster may have had other entries; `None` if this one replaces no other.
+    pub(crate) fn last_certain_index(&self, is_recovered: bool) -> Option<u64> {
+        if self.registry.has_restored_itself || self.desired.has_restored_itself {
+            return Some(0);
+        }
+        // A member that has joined since the recovery does not know its index.
+        let ends = self.history.predecessors.iter().map(|end| end.index);
+        is_recovered.then(|| ends.min().unwrap_or(0))
+    }
+
     /// Whether a cluster is this one, a predecessor, or the owner of the archive.
     fn is_related(&self, cluster: &str) -> bool {
         let mut ends = self.history.predecessors.iter().chain(&self.desired.predecessors);

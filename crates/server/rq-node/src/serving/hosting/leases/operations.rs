@@ -151,6 +151,11 @@ impl MountLeases {
         revocation.await.map(|()| pause).map_err(|_| Error::NotReady)
     }
 
+    /// Records that the cluster has begun with a backup or an archive.
+    pub(crate) async fn record_initial_restore(&self) {
+        drop(self.edit(|table| table.desired.has_restored_itself = true).await);
+    }
+
     /// Records that the operator has replaced the whole database. If the record is lost, applications keep waiting.
     pub(crate) async fn record_restore(&self) {
         drop(self.edit(|table| table.record_restore(self.now_ms())).await);

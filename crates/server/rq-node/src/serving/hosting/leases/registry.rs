@@ -39,6 +39,9 @@ pub(crate) struct Registry {
     /// The terms since the first exclusive mount.
     #[prost(message, required, tag = "6")]
     pub(crate) lineage: Lineage,
+    /// Whether the cluster began with a backup or an archive, and so may replace a lost one.
+    #[prost(bool, tag = "7")]
+    pub(crate) has_restored_itself: bool,
 }
 
 /// A grant of an exclusive lease.
