@@ -5,6 +5,7 @@ mod differential;
 mod forgetting;
 mod members;
 mod migrations;
+mod reassignments;
 mod retention;
 mod rules;
 

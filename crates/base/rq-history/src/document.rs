@@ -180,6 +180,9 @@ pub struct UndoRequest {
     pub keep_columns: Vec<String>,
     /// Whether to revert the other rows if some are in conflict.
     pub skip_conflicts: bool,
+    /// Whether to revert columns to which later writes have only assigned the values that they had.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ignore_reassignments: bool,
     /// Whether to proceed although later changes are hidden.
     pub confirm: bool,
     /// Whether to return the plan and change nothing.
@@ -337,7 +340,10 @@ pub struct TablePlan {
     pub columns: Vec<String>,
     /// The number of rows in conflict.
     pub conflicts: u64,
-    /// For each column, the rows in which a later write has set it too.
+    /// How many of those are in conflict only because later writes have assigned the values that they had.
+    #[serde(default)]
+    pub reassigned: u64,
+    /// For each column, the rows in which a later write has changed it too.
     pub conflicts_by_column: BTreeMap<String, u64>,
     /// Whether the table is created again.
     pub created: bool,

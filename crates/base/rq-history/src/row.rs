@@ -233,6 +233,11 @@ impl<'a> Change<'a> {
         }
     }
 
+    /// Whether this is an update that has changed no value.
+    pub fn is_idle(&self) -> bool {
+        self.operation == Operation::Update && !self.cells.iter().any(Cell::differs)
+    }
+
     /// Turns the change into the one that reverts it.
     pub fn invert(&mut self) {
         self.operation = match self.operation {

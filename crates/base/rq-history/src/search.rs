@@ -144,7 +144,10 @@ impl Filter {
         }
         let Ok(tables) = write.described_tables() else { return true };
         let mut changes = row::changes(&write.rows, &tables).flatten();
-        changes.any(|change| self.matches_change(&tables[change.table], &change))
+        changes.any(|change| {
+            !write.tables[change.table].only_reassigns(&change)
+                && self.matches_change(&tables[change.table], &change)
+        })
     }
 }
 

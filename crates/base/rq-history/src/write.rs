@@ -3,7 +3,10 @@
 use bytes::Bytes;
 use prost::Message as _;
 
-use crate::{Damaged, SchemaEvent, WriteId, row::Table};
+use crate::{
+    Damaged, SchemaEvent, WriteId,
+    row::{Change, Table},
+};
 
 /// The maximum size of the uncompressed rows of one undo, which is one log entry.
 pub const UNDO_BYTES_MAX: u64 = 512 << 20;
@@ -98,6 +101,10 @@ pub struct TableChanges {
     /// Whether the changes only hold the values of a dropped column, as updates to NULL.
     #[prost(bool, tag = "8")]
     pub is_dropped_column: bool,
+    /// The columns that each of these updates has assigned, if some of them kept their values. Such an update is
+    /// recorded even if it has changed nothing. Releases before 0.13.0 did not record assignments.
+    #[prost(uint32, repeated, tag = "9")]
+    pub assigned_columns: Vec<u32>,
 }
 
 /// The location of compressed changes in the file of a large write.
@@ -245,6 +252,11 @@ impl TableChanges {
     /// The number of changed rows.
     pub fn rows(&self) -> u64 {
         self.inserted + self.updated + self.deleted
+    }
+
+    /// Whether one of these changes is recorded only because of its [`Self::assigned_columns`].
+    pub fn only_reassigns(&self, change: &Change<'_>) -> bool {
+        !self.assigned_columns.is_empty() && change.is_idle()
     }
 
     /// Whether the changes have deleted or overwritten any of the user's values.

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use rq_history::{
     Damaged, Filter, Note, Page, Shape, Viewer, Write, WriteId,
     document::{Gap, HistoryRequest, RowCounts, RowDocument, WriteDocument, WriteList},
-    row::{Cell, Change, Operation, Side},
+    row::{Change, Side},
 };
 
 use crate::{
@@ -247,9 +247,7 @@ impl Visitor for Listing {
             let change = Change::decode(&mut bytes, &tables)?;
             let table = &tables[change.table];
             // A dropped column is recorded even where it was NULL.
-            let is_unchanged =
-                change.operation == Operation::Update && !change.cells.iter().any(Cell::differs);
-            if is_unchanged
+            if change.is_idle()
                 || write.tables[change.table].is_index
                 || !self.filter.matches_change(table, &change)
             {

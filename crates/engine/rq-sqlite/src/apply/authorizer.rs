@@ -22,7 +22,7 @@ use rusqlite::{
 };
 
 use crate::{
-    apply::facts::{Control, Insert, Pragma, Schema, StatementFacts},
+    apply::facts::{Assignment, Control, Insert, Pragma, Schema, StatementFacts},
     connection::{ATTACH_REFUSED, DETACH_REFUSED, allowed, hooks},
     error::SqliteError,
     file::state::TABLE as STATE_TABLE,
@@ -193,6 +193,17 @@ impl Authorizer {
             && self.lists_written_tables.load(Ordering::Relaxed)
         {
             observations.facts.written_tables.insert(table_name.to_ascii_lowercase());
+        }
+        if let AuthAction::Update { table_name, column_name } = context.action
+            && phase == Phase::Compile as u8
+        {
+            Arc::make_mut(observations.facts.assignments.get_or_insert_default()).insert(
+                Assignment {
+                    table: table_name.to_owned(),
+                    column: column_name.to_owned(),
+                    is_in_trigger: context.accessor.is_some(),
+                },
+            );
         }
         if let AuthAction::CreateVtable { module_name, .. } = context.action
             && lock(&self.modules).contains(&module_name.to_ascii_lowercase())

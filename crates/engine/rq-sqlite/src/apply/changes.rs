@@ -81,6 +81,7 @@ unsafe extern "C" {
         argument: *mut c_void,
     ) -> *mut c_void;
     fn sqlite3_preupdate_blobwrite(database: *mut ffi::sqlite3) -> c_int;
+    fn sqlite3_preupdate_depth(database: *mut ffi::sqlite3) -> c_int;
     fn sqlite3_preupdate_old(
         database: *mut ffi::sqlite3,
         column: c_int,
@@ -347,7 +348,10 @@ impl PreUpdateHook {
         let old_row = unsafe { RowInPlace::read(database, Side::Before, &mut old_values) };
         // SAFETY: called within the hook, for a row that is encoded before the hook returns.
         let new_row = unsafe { RowInPlace::read(database, Side::After, &mut new_values) };
-        history.add_row(catalog, table, operation, |column, side| {
+        // SAFETY: called within the hook, for a row.
+        let is_in_trigger =
+            operation == Operation::Update && unsafe { sqlite3_preupdate_depth(database) } > 0;
+        history.add_row(catalog, table, operation, is_in_trigger, |column, side| {
             let Some(column) = column else {
                 return Some(ValueRef::Integer(rowids[side as usize]));
             };

@@ -4,7 +4,7 @@
 //! not guesses about its text. Only what the client wrote itself counts here, not what triggers and
 //! foreign keys do on its behalf, unless a field says otherwise.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use rq_sql::schema::ObjectKind;
 
@@ -22,6 +22,8 @@ pub(crate) struct StatementFacts {
     pub(crate) insert: Option<Insert>,
     /// Whether the statement updates rows; an upsert both inserts and updates.
     pub(crate) updates: bool,
+    /// The columns that the statement or its triggers assign.
+    pub(crate) assignments: Option<Arc<BTreeSet<Assignment>>>,
     /// The table that the statement deletes rows from.
     pub(crate) deletes: Option<String>,
     /// The lowercase names of all tables that the statement writes, also through triggers and foreign keys. They are
@@ -77,6 +79,14 @@ pub(crate) enum Schema {
     Statistics,
     /// The statement creates, drops, alters, analyzes or reindexes an object.
     Definition,
+}
+
+/// A column in the `SET` clause of an UPDATE, as the schema spells it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Assignment {
+    pub(crate) table: String,
+    pub(crate) column: String,
+    pub(crate) is_in_trigger: bool,
 }
 
 /// The target of an INSERT.

@@ -325,6 +325,7 @@ impl WriterConnection {
 
     /// Records the rows that internal statements change, until [`ChangeRecorder::end_statement`].
     pub(crate) fn record_internal_changes(&mut self) -> Result<(), SqliteError> {
+        self.changes.history().expect_assignments(None);
         self.changes.begin_statement(&self.connection, None)
     }
 

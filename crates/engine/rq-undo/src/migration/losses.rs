@@ -239,7 +239,9 @@ impl Visitor for LossSearch {
             write.tables.iter().map(|table| self.migration.place(write.id, table)).collect();
         for change in row::changes(bytes, &write.described_tables()?) {
             let change = change?;
-            if let Some(placement) = &placements[change.table] {
+            if let Some(placement) = &placements[change.table]
+                && !write.tables[change.table].only_reassigns(&change)
+            {
                 self.migration.tables[placement.table].add_own_change(placement, write.id, &change);
             }
         }

@@ -34,6 +34,8 @@ pub enum Purpose {
     KeepColumn,
     /// Reverts what was asked for, with further writes or options.
     Complete,
+    /// Also reverts the columns to which later writes have assigned the values that they had.
+    IgnoreReassignments,
     /// Reverts only the tables that have lost data.
     Tables,
     /// Copies the lost values of one table.
@@ -66,6 +68,9 @@ impl Way {
         if request.set_aside && !known.set_aside {
             options.push("--set-aside".to_owned());
         }
+        if request.ignore_reassignments && !known.ignore_reassignments {
+            options.push("--ignore-reassignments".to_owned());
+        }
         if request.skip_conflicts && !known.skip_conflicts {
             options.push("--skip-conflicts".to_owned());
         }
@@ -85,15 +90,22 @@ pub async fn ways(
 ) -> Vec<Way> {
     let mut request = UndoRequest { dry_run: true, token: String::new(), ..request.clone() };
     let mut ways = Vec::new();
+    let mut keeping = request.clone();
+    let mut may_have_reassignments = has_reassignments(report);
     if let Some(column) = column_to_keep(report) {
-        let mut keeping = request.clone();
+        // The conflicts in that column may hide reassignments of the others.
         keeping.keep_columns.push(column);
-        ways.extend(complete(Purpose::KeepColumn, keeping, &mut plan).await);
+        let way = complete(Purpose::KeepColumn, keeping.clone(), &mut plan).await;
+        may_have_reassignments |= way.as_ref().is_none_or(|way| has_reassignments(&way.report));
+        ways.extend(way);
     }
     let purpose = if request.copy.is_some() { Purpose::Copy } else { Purpose::Complete };
     let mut amended = request.clone();
     if amend(&mut amended, report) {
         ways.extend(complete(purpose, amended, &mut plan).await);
+    }
+    if may_have_reassignments && !std::mem::replace(&mut keeping.ignore_reassignments, true) {
+        ways.extend(complete(Purpose::IgnoreReassignments, keeping, &mut plan).await);
     }
     if request.copy.is_some() {
         return ways;
@@ -128,6 +140,10 @@ pub async fn ways(
     }
     ways.append(&mut copies);
     ways
+}
+
+fn has_reassignments(report: &UndoReport) -> bool {
+    report.tables.values().any(|table| table.reassigned > 0)
 }
 
 /// Finds a request for as many of the tables as can get their data back.

@@ -29,6 +29,8 @@ pub(super) struct Conflict {
 #[derive(Clone, Debug)]
 pub(super) enum Cause {
     ColumnsSet(Vec<usize>),
+    /// The columns were assigned the values that they had.
+    ColumnsReassigned(Vec<usize>),
     InsertedRowUpdated,
     RowRemoved,
     KeyReused,
@@ -172,14 +174,7 @@ impl Conflicts {
                 state_of(footprint.new_key).map(|state| (state.last_change, Cause::KeyReused)),
             );
         } else if let Some((key, state)) = footprint.old_key.zip(state_of(footprint.old_key)) {
-            let is_set = |column: &usize| {
-                if *column < 64 {
-                    state.columns & (1 << column) != 0
-                } else {
-                    self.further_columns.contains(&(key, *column))
-                }
-            };
-            let shared: Vec<_> = footprint.columns.iter().copied().filter(is_set).collect();
+            let shared = self.chosen_columns(key, state, &footprint.columns);
             if state.is_inserted && !footprint.columns.is_empty() {
                 found.push((state.last_change, Cause::InsertedRowUpdated));
             } else if !shared.is_empty() {
@@ -206,6 +201,40 @@ impl Conflicts {
         }
     }
 
+    /// Like [`Self::keep`], for the columns that an update has assigned under a key. That call follows, and replaces
+    /// the cause if the update has also changed them.
+    pub(super) fn keep_assignments(
+        &mut self,
+        key: u64,
+        columns: &[usize],
+        write: &Arc<LaterWrite>,
+        first: usize,
+    ) {
+        let Some(state) = self.keys.get(&key).filter(|state| state.last_change >= first) else {
+            return;
+        };
+        let shared = if state.is_inserted {
+            columns.to_vec()
+        } else {
+            self.chosen_columns(key, state, columns)
+        };
+        if !shared.is_empty() {
+            self.mark(state.last_change, Cause::ColumnsReassigned(shared), Some(write));
+        }
+    }
+
+    /// Those of `columns` that the chosen changes have set under a key.
+    fn chosen_columns(&self, key: u64, state: &KeyState, columns: &[usize]) -> Vec<usize> {
+        let is_set = |column: &usize| {
+            if *column < 64 {
+                state.columns & (1 << column) != 0
+            } else {
+                self.further_columns.contains(&(key, *column))
+            }
+        };
+        columns.iter().copied().filter(is_set).collect()
+    }
+
     /// Adds a change of a chosen write that the user has left out. Unlike other changes that stay, it also counts for
     /// the chosen changes after it.
     pub(super) fn leave_out(&mut self, footprint: &Footprint, write: &Arc<LaterWrite>) {
@@ -215,6 +244,7 @@ impl Conflicts {
     }
 
     /// Puts the row of a change in conflict. Conflicts in columns add up, and any other cause replaces them.
+    /// A reassignment is the weakest cause.
     pub(super) fn mark(
         &mut self,
         change: usize,
@@ -227,6 +257,7 @@ impl Conflicts {
         let row = self.changes[change].row;
         match (self.rows.get(&row).map(|known| &known.cause), &mut cause) {
             (None, _) => self.unsettled.push(row),
+            (Some(_), Cause::ColumnsReassigned(_)) => return,
             (Some(Cause::ColumnsSet(known)), Cause::ColumnsSet(columns)) => {
                 columns.retain(|column| !known.contains(column));
                 if columns.is_empty() {
@@ -234,7 +265,7 @@ impl Conflicts {
                 }
                 columns.extend(known);
             }
-            (Some(Cause::ColumnsSet(_)), _) if write.is_some() => {}
+            (Some(Cause::ColumnsSet(_) | Cause::ColumnsReassigned(_)), _) if write.is_some() => {}
             (Some(_), _) => return,
         }
         self.rows.insert(row, Conflict { cause, write: write.cloned() });

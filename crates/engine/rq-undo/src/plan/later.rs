@@ -62,6 +62,8 @@ pub(super) struct LaterChanges {
     pub(super) new_references: HashMap<u64, WriteId>,
     pub(super) lost_parents: HashMap<u64, WriteId>,
     rows: HashMap<u64, WriteId>,
+    /// The rows and columns that were assigned, as far as some may have kept their values.
+    pub(super) assignments: HashMap<(u64, usize), WriteId>,
     /// The migrated tables to set aside, each with the added slots, or with none for all columns.
     pub(super) set_aside: BTreeMap<usize, Vec<usize>>,
 }
@@ -97,7 +99,7 @@ impl Culprits {
 impl LaterChanges {
     pub(super) fn memory_bytes(&self) -> usize {
         let maps = [&self.new_parents, &self.new_references, &self.lost_parents, &self.rows];
-        KEY_BYTES * maps.into_iter().map(HashMap::len).sum::<usize>()
+        KEY_BYTES * (maps.into_iter().map(HashMap::len).sum::<usize>() + self.assignments.len())
     }
 
     /// Adds a later change as it was recorded.

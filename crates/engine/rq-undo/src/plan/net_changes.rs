@@ -264,11 +264,27 @@ impl Planner {
                 conflict = Some((Cause::RowReferenced, *write));
             }
         }
+        let conflict = conflict.or_else(|| self.reassignment_of(&change));
         let number = self.changes.count();
         self.choose(change, &later_write(since));
         if let Some((cause, write)) = conflict.filter(|_| number < self.changes.count()) {
             self.conflicts.mark(number, cause, Some(&later_write(write)));
         }
+    }
+
+    /// The conflict of a net update with a later write that has assigned one of its columns without changing it.
+    fn reassignment_of(&self, change: &Change<'_>) -> Option<(Cause, WriteId)> {
+        if self.later.assignments.is_empty() {
+            return None;
+        }
+        let footprint = self.schema.footprint(&[], change);
+        let key = footprint.new_key?;
+        let columns = footprint.columns.into_iter();
+        let (columns, writes): (Vec<_>, Vec<_>) = columns
+            .filter(|column| !self.kept_columns.contains(&(change.table, *column)))
+            .filter_map(|column| Some((column, *self.later.assignments.get(&(key, column))?)))
+            .unzip();
+        Some((Cause::ColumnsReassigned(columns), writes.into_iter().max()?))
     }
 
     /// Notes a row's old hidden row ID, and its values in dropped columns that no foreign key uses.

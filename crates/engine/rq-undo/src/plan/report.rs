@@ -118,6 +118,7 @@ impl Planner {
                 |column: usize| self.schema.tables[change.table].columns[column].name.clone();
             if let Some(conflict) = self.conflicts.rows.get(&number) {
                 plan.conflicts += 1;
+                plan.reassigned += u64::from(matches!(conflict.cause, Cause::ColumnsReassigned(_)));
                 if let Cause::ColumnsSet(shared) = &conflict.cause {
                     for column in shared {
                         *plan.conflicts_by_column.entry(name_of(*column)).or_default() += 1;
@@ -256,17 +257,16 @@ fn reason(conflict: &Conflict, table: &Table, now: Option<&RowValues>) -> String
         Some(write) => format!("write {} later", write.id),
         None => "a change that stays".to_owned(),
     };
+    let describe = |column: &usize| {
+        let name = &table.columns[*column].name;
+        let value = now.and_then(|now| now.get(name));
+        value.map_or_else(|| name.clone(), |value| format!("{name} (now {})", literal(value)))
+    };
+    let list = |columns: &[usize]| columns.iter().map(describe).collect::<Vec<_>>().join(", ");
     match &conflict.cause {
-        Cause::ColumnsSet(columns) => {
-            let describe = |column: &usize| {
-                let name = &table.columns[*column].name;
-                let value = now.and_then(|now| now.get(name));
-                value.map_or_else(
-                    || name.clone(),
-                    |value| format!("{name} (now {})", literal(value)),
-                )
-            };
-            format!("{subject} set {}", columns.iter().map(describe).collect::<Vec<_>>().join(", "))
+        Cause::ColumnsSet(columns) => format!("{subject} set {}", list(columns)),
+        Cause::ColumnsReassigned(columns) => {
+            format!("{subject} set {} again, to the same value", list(columns))
         }
         Cause::InsertedRowUpdated => {
             format!("{subject} updated the row, which the undo would delete")

@@ -9,7 +9,12 @@ use rq_history::{
     row::{self, Change, Operation, Table},
 };
 
-use super::{conflicts::LaterWrite, goal::Goal, mapping::Mapping, planner::Planner};
+use super::{
+    conflicts::LaterWrite,
+    goal::Goal,
+    mapping::{Mapping, Replacement},
+    planner::Planner,
+};
 use crate::migration::Placement;
 
 /// How the changes of one recorded table are treated.
@@ -52,6 +57,12 @@ impl Planner {
         for change in row::changes(bytes, &tables) {
             let mut change = change?;
             let (changes, route) = (&write.tables[change.table], &routes[change.table]);
+            if let (Fate::Later(first), Some(mapping)) = (route.fate, &route.mapping) {
+                self.keep_assignments(changes, &change, mapping, &later, first);
+            }
+            if changes.only_reassigns(&change) {
+                continue;
+            }
             if changes.is_index {
                 for history in
                     self.indexes.iter_mut().filter(|history| history.index.name == changes.name)
@@ -84,6 +95,38 @@ impl Planner {
             }
         }
         Ok(())
+    }
+
+    /// Compares the columns that a later update has assigned with the chosen changes from the number `first` on.
+    fn keep_assignments(
+        &mut self,
+        changes: &TableChanges,
+        change: &Change<'_>,
+        mapping: &Mapping,
+        write: &Arc<LaterWrite>,
+        first: usize,
+    ) {
+        let is_unrelated =
+            matches!(self.replacements.get(&mapping.table), Some(Replacement::Unrelated));
+        if changes.assigned_columns.is_empty()
+            || is_unrelated
+            || self.selection.request.ignore_reassignments
+        {
+            return;
+        }
+
+        let mut change = change.clone();
+        mapping.apply(&mut change);
+        let Some(key) = self.schema.footprint(&[], &change).old_key else { return };
+        let assigned = changes.assigned_columns.iter();
+        let columns: Vec<_> =
+            assigned.filter_map(|column| *mapping.columns.get(*column as usize)?).collect();
+        self.conflicts.keep_assignments(key, &columns, write, first);
+
+        // Net changes are chosen only after all later writes are known.
+        if self.later.tracks_keys && self.selection.chosen.last() < Some(&write.id) {
+            self.later.assignments.extend(columns.iter().map(|column| ((key, *column), write.id)));
+        }
     }
 
     fn route(&mut self, write: &Write, changes: &TableChanges, recorded: &Table) -> Route {

@@ -96,6 +96,9 @@ pub struct Undo {
     #[arg(long = "keep-column", value_name = "NAME")]
     #[expect(clippy::doc_markdown, reason = "the comment is the help")]
     pub keep_columns: Vec<String>,
+    /// Also revert the values that later writes have set again without changing them, as many ORMs do
+    #[arg(long)]
+    pub ignore_reassignments: bool,
     /// Revert the other rows if some are in conflict with later writes, and save the skipped rows to a file
     #[arg(long)]
     pub skip_conflicts: bool,

@@ -9,7 +9,7 @@ pub(crate) mod scan;
 pub(crate) mod schema_watch;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ffi::{CStr, CString, c_int},
     fmt, io,
     sync::Arc,
@@ -26,6 +26,7 @@ use self::{
     catalog::{Catalog, ColumnSource, Layout, TableKind},
     pending::{Mark, PendingWrite},
 };
+use super::facts::Assignment;
 
 /// How many chunks' worth of rows the finished requests of an entry may keep in memory.
 const BUFFERED_CHUNKS_MAX: usize = 8;
@@ -81,6 +82,10 @@ pub(crate) struct HistoryRecorder {
     /// The size of the rows in `finished`.
     buffered_bytes: usize,
     current: PendingWrite,
+    /// The assignments of the running statement.
+    assignments: Option<Arc<BTreeSet<Assignment>>>,
+    /// Their columns in each table that it has updated so far, within or outside triggers.
+    assigned_columns: Vec<(Arc<RecordedTable>, bool, Arc<[u32]>)>,
     has_failed: bool,
 }
 
@@ -100,6 +105,12 @@ impl HistoryRecorder {
 
     pub(crate) fn forget_schema(&mut self) {
         self.treatments.clear();
+    }
+
+    /// Says which columns the next statement assigns.
+    pub(crate) fn expect_assignments(&mut self, assignments: Option<Arc<BTreeSet<Assignment>>>) {
+        self.assignments = assignments;
+        self.assigned_columns.clear();
     }
 
     /// Ends the previous request, and attributes further changes to the request with this number.
@@ -172,14 +183,15 @@ impl HistoryRecorder {
         catalog: Catalog<'_>,
         name: &CStr,
         operation: Operation,
+        is_in_trigger: bool,
         read: impl Fn(Option<c_int>, Side) -> Option<ValueRef<'a>>,
     ) {
-        let Some(table) = self.table(catalog, name) else { return };
-        let position = self.current.count(&table, operation);
+        let Some(recorded) = self.table(catalog, name) else { return };
+        let position = self.current.count(&recorded, operation);
         if self.current.is_too_large {
             return;
         }
-        let Layout { table, sources, .. } = &table.layout;
+        let Layout { table, sources, .. } = &recorded.layout;
         let mut change =
             Change { table: position, operation, cells: Vec::with_capacity(sources.len()) };
         for (column, source) in sources.iter().enumerate() {
@@ -196,10 +208,16 @@ impl HistoryRecorder {
             change.cells.push(Cell { column, before, after });
         }
         if operation == Operation::Update {
-            if !change.cells.iter().any(Cell::differs) {
+            // An undo must know of a later assignment, even if that has left the value as it was.
+            let assigned = self.assigned_columns(&recorded, is_in_trigger);
+            let is_idle = change.is_idle();
+            if assigned.iter().any(|column| !change.cells[*column as usize].differs()) {
+                change.table = self.current.position(&recorded, &assigned);
+            } else if is_idle {
                 return;
             }
-            if !table.is_keyed_by_rowid(&change) {
+
+            if is_idle || !table.is_keyed_by_rowid(&change) {
                 let is_composite = |cell: &Cell<'_>| sources[cell.column].is_in_composite_key;
                 let changes_composite =
                     change.cells.iter().any(|cell| is_composite(cell) && cell.differs());
@@ -213,6 +231,29 @@ impl HistoryRecorder {
         if let Some(sink) = self.sink.as_deref() {
             self.has_failed |= self.current.add_change(sink, &change).is_err();
         }
+    }
+
+    /// The positions of the columns that the running statement, or else any of its triggers, assigns in a table.
+    fn assigned_columns(
+        &mut self,
+        recorded: &Arc<RecordedTable>,
+        is_in_trigger: bool,
+    ) -> Arc<[u32]> {
+        let mut known = self.assigned_columns.iter();
+        if let Some((.., columns)) = known
+            .find(|(table, nested, _)| Arc::ptr_eq(table, recorded) && *nested == is_in_trigger)
+        {
+            return Arc::clone(columns);
+        }
+
+        let table = &recorded.layout.table;
+        let assignments = self.assignments.iter().flat_map(|assignments| assignments.iter());
+        let columns: Arc<[u32]> = assignments
+            .filter(|it| it.is_in_trigger == is_in_trigger && it.table == table.name)
+            .filter_map(|it| table.column(&it.column)?.try_into().ok())
+            .collect();
+        self.assigned_columns.push((Arc::clone(recorded), is_in_trigger, Arc::clone(&columns)));
+        columns
     }
 
     fn table(&mut self, catalog: Catalog<'_>, name: &CStr) -> Option<Arc<RecordedTable>> {

@@ -28,8 +28,8 @@ pub(crate) struct Mark {
 pub(super) struct PendingWrite {
     /// The number of the request in its entry.
     request: usize,
-    /// The changed tables, each with the number of events before its changes.
-    tables: Vec<(Arc<RecordedTable>, usize)>,
+    /// The changed tables, each with the number of events before its changes, and with its assigned columns.
+    tables: Vec<(Arc<RecordedTable>, usize, Vec<u32>)>,
     /// A position in `tables`, and the number of rows for each [`Operation`].
     tallies: Vec<(usize, [u64; 3])>,
     /// The number of tallies before the last mark. Those no longer change.
@@ -106,21 +106,23 @@ impl PendingWrite {
     }
 
     /// The position of a table. After an event, its name and columns may be those of another table.
-    pub(super) fn position(&mut self, table: &Arc<RecordedTable>) -> usize {
-        let is_same = |(known, events_before): &(Arc<RecordedTable>, usize)| {
+    /// It has another position for each list of [`TableChanges::assigned_columns`], whose rows are not counted there.
+    pub(super) fn position(&mut self, table: &Arc<RecordedTable>, assigned: &[u32]) -> usize {
+        let is_same = |(known, events_before, columns): &(Arc<RecordedTable>, usize, Vec<u32>)| {
             *events_before == self.events.len()
+                && columns == assigned
                 && known.is_dropped_column == table.is_dropped_column
                 && (Arc::ptr_eq(known, table) || known.description == table.description)
         };
         self.tables.iter().rposition(is_same).unwrap_or_else(|| {
-            self.tables.push((Arc::clone(table), self.events.len()));
+            self.tables.push((Arc::clone(table), self.events.len(), assigned.to_vec()));
             self.tables.len() - 1
         })
     }
 
     /// Counts a change, and returns the position of its table.
     pub(super) fn count(&mut self, table: &Arc<RecordedTable>, operation: Operation) -> usize {
-        let position = self.position(table);
+        let position = self.position(table, &[]);
         let open = (self.closed_tallies..self.tallies.len())
             .rfind(|tally| self.tallies[*tally].0 == position);
         let tally = open.unwrap_or_else(|| {
@@ -174,7 +176,8 @@ impl PendingWrite {
         if self.tallies.is_empty() && self.notes.is_empty() {
             return None;
         }
-        let tables = self.tables.iter().map(|(table, events_before)| TableChanges {
+        let tables = self.tables.iter().map(|(table, events_before, assigned)| TableChanges {
+            assigned_columns: assigned.clone(),
             events_before: u32::try_from(*events_before).unwrap_or(u32::MAX),
             is_dropped_column: table.is_dropped_column,
             name: table.layout.table.name.clone(),

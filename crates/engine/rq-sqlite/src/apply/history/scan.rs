@@ -52,7 +52,7 @@ impl HistoryRecorder {
         let mut rows =
             PreparedStatement::internal(connection, &select_all(table, &columns)).ok()?;
         let operation = if dropped.is_some() { Operation::Update } else { Operation::Insert };
-        let position = self.current.position(recorded);
+        let position = self.current.position(recorded, &[]);
         while !self.current.is_too_large && rows.step().ok()? {
             let cell = |(number, &column): (usize, &usize)| {
                 let before = rows.value(number);

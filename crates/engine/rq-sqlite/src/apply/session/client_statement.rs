@@ -129,6 +129,7 @@ impl WriterConnection {
             self.changes.history().forget_schema();
         }
         self.changes.begin_statement(&self.connection, emptied)?;
+        self.changes.history().expect_assignments(facts.assignments.clone());
         self.changes.watch_schema(&self.connection, facts);
         if let Some(limit) = self.request_page_limit {
             self.pages.set(&self.connection, limit)?;

@@ -79,6 +79,9 @@ fn describe_way(context: &Context, request: &UndoRequest, way: &Way) -> String {
             "roll back only the schema, without restoring any old value".to_owned()
         }
         Purpose::Complete => "revert the other rows".to_owned(),
+        Purpose::IgnoreReassignments => {
+            "also revert the values that later writes have only set again".to_owned()
+        }
         Purpose::Tables => format!("keep the schema, and revert only the rows of {tables}"),
         Purpose::Copy => format!("put what {tables} has lost into a new table"),
     };
@@ -89,7 +92,7 @@ fn describe_way(context: &Context, request: &UndoRequest, way: &Way) -> String {
     if skipped > 0 && way.options(request).len() + usize::from(!has_same_writes) > 1 {
         goal += &format!(", skipping {} in conflict", text::quantity(skipped, "row"));
     }
-    if has_same_writes && matches!(way.purpose, Purpose::KeepColumn | Purpose::Complete) {
+    if has_same_writes && !matches!(way.purpose, Purpose::Tables | Purpose::Copy) {
         return format!("To {goal}, add {}", command_line(&way.options(request)));
     }
     let words = [

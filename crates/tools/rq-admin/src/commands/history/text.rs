@@ -266,6 +266,12 @@ fn reverted_rows(report: &UndoReport) -> Vec<String> {
         for (column, rows) in &table.conflicts_by_column {
             lines.push(format!("  Later writes set {column} in {}", quantity(*rows, "row")));
         }
+        if table.reassigned > 0 {
+            lines.push(format!(
+                "  In {}, later writes only set the same values again, as an application does that saves every column",
+                quantity(table.reassigned, "row")
+            ));
+        }
         for column in &table.added_columns {
             lines.push(format!(
                 "  The new column {column} loses the values that the migration gave it"

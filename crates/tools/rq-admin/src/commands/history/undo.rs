@@ -159,6 +159,7 @@ fn first_request(context: &Context, args: &Undo) -> Result<UndoRequest, Failure>
         copy: args.copy.clone(),
         keep_columns: args.keep_columns.clone(),
         skip_conflicts: args.skip_conflicts,
+        ignore_reassignments: args.ignore_reassignments,
         dry_run: context.global.dry_run || !context.consent.yes || context.production.is_some(),
         ..UndoRequest::default()
     })
