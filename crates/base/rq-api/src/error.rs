@@ -92,7 +92,7 @@ codes! {
     Cancelled "cancelled" 200 NotDone true
         "The read was cancelled: the client disconnected, or the read was blocking a checkpoint."
     ValueNotRepresentable "value_not_representable" 200 Unknown false
-        "A value cannot be represented in JSON: an infinite number, which is returned as null, or a date beyond the year 9999. A write has still taken effect."
+        "A value cannot be represented in JSON: an infinite number, which is returned as null. A write has still taken effect."
     TransactionMisuse "transaction_misuse" 200 NotDone false
         "BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE was used out of place, or a transaction was left open."
     TooBig "too_big" 200 NotDone false
