@@ -12,7 +12,7 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use rq_api::{error::Code, headers::WARNING, statement::decode_text};
 use rq_node::{
     AdoptError, ExtensionFunctions, LoadProgress, Node, Replacement, ReplacementError, Request,
-    RequestKind, ScriptError,
+    RequestKind, Route, ScriptError, TimedOutcome,
 };
 use rq_sql::{
     Outcome, Rights,
@@ -236,19 +236,7 @@ async fn run(call: &mut HttpCall<'_>, body: SpooledBody, script: Script) -> Repl
             }
             if vacuums && !written.iter().any(|result| matches!(result.outcome, Outcome::Error(_)))
             {
-                let statements = vec![rq_sql::Statement::new("VACUUM")];
-                // The script has committed, so the response must not report that nothing was done.
-                match execute(Request::execute(statements, Rights::Unrestricted)).await {
-                    Ok((vacuumed, _)) => written.extend(
-                        vacuumed
-                            .into_iter()
-                            .filter(|result| matches!(result.outcome, Outcome::Error(_))),
-                    ),
-                    Err(error) => tracing::warn!(
-                        component = "http",
-                        "the script was loaded, but its final VACUUM failed: {error}"
-                    ),
-                }
+                written.extend(vacuum_after_script(node, &route).await);
             }
             for result in &written {
                 result.outcome.replay(result.elapsed, &mut results);
@@ -260,6 +248,24 @@ async fn run(call: &mut HttpCall<'_>, body: SpooledBody, script: Script) -> Repl
             )
         }
         Err(error) => error::text_reply(call, &error, ""),
+    }
+}
+
+/// Runs the final `VACUUM` of a script, and returns its error. The script has committed, so the response must not report
+/// that nothing was done.
+async fn vacuum_after_script(node: &Node, route: &Route) -> Option<TimedOutcome> {
+    let request = Request::execute(vec![rq_sql::Statement::new("VACUUM")], Rights::Unrestricted);
+    match async { node.run(request, route).await?.collect().await }.await {
+        Ok((mut results, _)) => {
+            results.pop_if(|result| matches!(result.outcome, Outcome::Error(_)))
+        }
+        Err(error) => {
+            tracing::warn!(
+                component = "http",
+                "the script was loaded, but its final VACUUM failed: {error}"
+            );
+            None
+        }
     }
 }
 

@@ -153,10 +153,7 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     let Some(leader) = cluster.leader() else {
         return Err(Failure::new(Exit::NotReady, "the cluster has no leader; see rqctl status"));
     };
-    if super::objects::stores_directories(&client).await? {
-        let message = "this cluster stores the directories of applications, which a table restore would damage; use rqctl app restore";
-        return Err(Failure::new(Exit::Refused, message));
-    }
+    refuse_directories(&client).await?;
     let source = RestoreSource::choose_for(context, from).await?;
     source.confirm_shortfall(context)?;
     let selection = select(context, &client, from, source).await?;
@@ -222,6 +219,14 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
         Some(undo) => context.changed(&text, source, data, &undo),
         None => context.done(&text, source, data),
     }
+}
+
+async fn refuse_directories(client: &Client) -> Result<(), Failure> {
+    if super::objects::stores_directories(client).await? {
+        let message = "this cluster stores the directories of applications, which a table restore would damage; use rqctl app restore";
+        return Err(Failure::new(Exit::Refused, message));
+    }
+    Ok(())
 }
 
 async fn select(
