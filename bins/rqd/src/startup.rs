@@ -138,8 +138,7 @@ async fn serve(
         opened = open_ports(&config) => opened?,
         () = signals.first() => return Ok(()),
     };
-    let set_aside =
-        SetAsideData::of(&config.data_directory).map_err(|error| set_aside_error(&error))?;
+    let set_aside = SetAsideData::of(&config.data_directory).map_err(|it| set_aside_error(&it))?;
     extensions::load(&config)?;
     let node = tokio::select! {
         node = open_store(&config, &users, &internode.network, &set_aside) => node?,

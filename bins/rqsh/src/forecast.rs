@@ -186,7 +186,7 @@ impl<'a> Forecast<'a> {
                     }
                 }
                 Some((command, arguments)) => {
-                    survey.add_command(&steps::as_statement(command, arguments))
+                    survey.add_command(&steps::as_statement(command, arguments));
                 }
             }
         }

@@ -21,6 +21,7 @@ use rq_terminal::{
 use crate::{
     connection::{ResponseInfo, count_seconds},
     output::present::Presenter,
+    request::unwritten,
     server::Server,
     session::{FailureCause, Live, Transaction},
     shell::Shell,
@@ -373,11 +374,7 @@ impl Shell {
             if printed.is_break() {
                 self.target.abandon_file();
             }
-            let error = error.filter(|error| error.kind() != std::io::ErrorKind::BrokenPipe);
-            let unwritten = |error| {
-                Failure::new(Exit::Failed, format!("the result cannot be written: {error}"))
-            };
-            output_failure = self.target.finish().err().or(error.map(unwritten));
+            output_failure = self.target.finish().err().or(unwritten(error));
         }
         Execution {
             response: ResponseInfo { waited: took, elapsed: took, ..ResponseInfo::default() },

@@ -160,10 +160,7 @@ impl Shell {
         self.session.last_index = response.tail.raft_index.or(self.session.last_index);
         take_pragma_results(&settings, &mut ended)
             .map_err(|failure| explain(self.session.foreign_keys.pragma, failure))?;
-        let error = error.filter(|error| error.kind() != std::io::ErrorKind::BrokenPipe);
-        let unwritten =
-            |error| Failure::new(Exit::Failed, format!("the result cannot be written: {error}"));
-        let output_failure = finished.err().or(error.map(unwritten));
+        let output_failure = finished.err().or(unwritten(error));
         if let Some(failure) =
             output_failure.as_ref().filter(|_| ended.len() < call.statements.len())
         {
@@ -266,4 +263,10 @@ fn warn_of_ambiguity(has_replacements: bool, has_encoded_text: bool, blob_column
             "{column} contains BLOBs but is not declared BLOB: in this format they look like text (base64); csv and --exact distinguish them"
         ));
     }
+}
+
+/// The failure for a result that could not be written. A reader that has left early is no failure.
+pub(crate) fn unwritten(error: Option<std::io::Error>) -> Option<Failure> {
+    let error = error.filter(|error| error.kind() != std::io::ErrorKind::BrokenPipe)?;
+    Some(Failure::new(Exit::Failed, format!("the result cannot be written: {error}")))
 }

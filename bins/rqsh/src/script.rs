@@ -34,7 +34,7 @@ pub(crate) struct Item {
 impl Item {
     /// The command and its arguments, if the item is a known command.
     pub(crate) fn command(&self) -> Option<(CommandId, &str)> {
-        let text = Some(&*self.text).filter(|_| self.kind == ItemKind::Command)?;
+        let text = (self.kind == ItemKind::Command).then_some(&*self.text)?;
         let (name, arguments) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         Some((catalog::find(name).ok()?.id, arguments.trim()))
     }

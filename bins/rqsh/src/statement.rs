@@ -63,7 +63,7 @@ impl Shell {
         match (setting, &self.session.transaction) {
             (None, None) => drop(self.session.pragmas.remove(DEFERRAL)),
             (Some(name), Some(_)) if name != DEFERRAL => {
-                drop(self.session.later_pragmas.insert(name, Statement::new(text)))
+                self.session.later_pragmas.insert(name, Statement::new(text));
             }
             _ => {}
         }

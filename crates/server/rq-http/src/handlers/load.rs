@@ -71,8 +71,10 @@ pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
             return *refusal;
         }
         match one_transaction(call, &body) {
-            // Only a restore has a mark. Its script runs on a copy, with the code that has run it in a drill.
-            Ok(Some(script)) if mark.is_none() => return run(call, body, script).await,
+            // Only a restore has a mark. Its dump runs on a copy, with the code that has run it in a drill.
+            Ok(Some(script)) if mark.is_none() || !node.is_empty() => {
+                return run(call, body, script, mark).await;
+            }
             Ok(_) => {}
             Err(refusal) => return *refusal,
         }
@@ -183,7 +185,12 @@ fn one_transaction(call: &HttpCall<'_>, body: &SpooledBody) -> Result<Option<Scr
 }
 
 /// Runs a script as one write.
-async fn run(call: &mut HttpCall<'_>, body: SpooledBody, script: Script) -> Reply {
+async fn run(
+    call: &mut HttpCall<'_>,
+    body: SpooledBody,
+    script: Script,
+    mark: Option<u64>,
+) -> Reply {
     let Script { statements, vacuums } = script;
     let node = match call.service.node() {
         Ok(node) => node,
@@ -199,6 +206,7 @@ async fn run(call: &mut HttpCall<'_>, body: SpooledBody, script: Script) -> Repl
     let execute = async |write| node.run(write, &route).await?.collect().await;
     let transaction = |statements| Request {
         transaction: true,
+        unless_changed: mark,
         ..Request::execute(statements, Rights::Unrestricted)
     };
     let mut executed = execute(transaction(statements)).await;
@@ -229,7 +237,7 @@ async fn run(call: &mut HttpCall<'_>, body: SpooledBody, script: Script) -> Repl
                 let may_be_unordered = text::may_be_unordered(result, &sent.sql);
                 text::add_error_position(result, &sent.sql);
                 if may_be_unordered
-                    && let Some(reply) = repeat_on_copy(call, body, &mut result.outcome).await
+                    && let Some(reply) = repeat_on_copy(call, body, mark, &mut result.outcome).await
                 {
                     return reply;
                 }
@@ -274,10 +282,11 @@ async fn vacuum_after_script(node: &Node, route: &Route) -> Option<TimedOutcome>
 async fn repeat_on_copy(
     call: &HttpCall<'_>,
     body: SpooledBody,
+    mark: Option<u64>,
     outcome: &mut Outcome,
 ) -> Option<Reply> {
     let replacement = Replacement::Script(body.file, call.params.db_timeout.positive(), None);
-    match (replace(call, replacement, None).await, outcome) {
+    match (replace(call, replacement, mark).await, outcome) {
         (
             Err(ReplacementError::Script(cause @ ScriptError::Statement { .. })),
             Outcome::Error(error),
