@@ -2883,6 +2883,7 @@ module completions {
     --like: string            # Only writes with the same statements as this write, with any values
     --before: string          # Only writes that precede this write
     --keep-column: string     # Leave this column of updated rows as it is now, like updated_at or orders.updated_at; may be repeated
+    --ignore-reassignments    # Also revert the values that later writes have set again without changing them, as many ORMs do
     --skip-conflicts          # Revert the other rows if some are in conflict with later writes, and save the skipped rows to a file
     --skipped-dir: directory  # Directory for the file of skipped rows [default: the current directory if it is writable, or the temporary one]
     --set-aside               # When rolling a migration back, keep the tables and columns that it added in new tables, if later writes changed them
@@ -3003,7 +3004,8 @@ module completions {
     --fk: string@"nu-complete rqctl rehearse fk" # Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
     --extensions-path: path   # SQLite extensions for the copy, as for rqd -extensions-path
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]
-    --offline                 # Let the command connect to no TCP port but the copy's, and refuse a command that cannot be confined
+    --offline                 # Let the command connect to no TCP port but the copy's
+    --accept-gaps             # Run the command although it cannot be kept from the real cluster in the ways that are named, and confine the rest
     --unconfined              # Do not keep the command from the ports and mounts of the real cluster
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -3411,7 +3413,7 @@ module completions {
     --vacuum                  # Omit free pages to make the file smaller; requires --format=sqlite
     --compress: string@"nu-complete rqctl backup create compress" # Compress the backup; gzip if no format is given [default: by file extension, .gz or .zst]
     --encrypt-to: string      # Encrypt to this age public key, or to the keys in this file; may be repeated. Other commands decrypt with --identity [default: the profile's recipients]
-    --no-encrypt              # Write plain text, although the profile has recipients
+    --no-encrypt              # Write plain text, although the profile has recipients, or the other backups there are encrypted
     --tables: string          # Back up only these comma-separated tables; requires --format=sql
     --exclude-table: string   # Leave out this table, with its indexes and triggers; may be repeated. The backup is marked as partial
     --exclude-rows: string    # Leave out the rows of this table, but keep its definition; may be repeated. The backup is marked as partial
@@ -4327,7 +4329,7 @@ module completions {
   # Query a restore point without restoring it, until Ctrl-C
   export extern "rqctl archive serve" [
     --at: string              # Restore point to serve: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, an ID like tx5012, or a hold
-    --listen: string          # Address to listen on; anyone who can reach it can read the data
+    --listen: string          # Address to listen on. Clients need the password that is printed, or that --password-file or `RQ_PASSWORD` supplies
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -4381,6 +4383,7 @@ module completions {
   export extern "rqctl archive watch" [
     --pattern: string         # Archive only the databases that match, like `*.db` or `tenants/**/main.db`; may be repeated
     --skip-link: string       # Accept that the databases behind the symbolic links that match are not archived; may be repeated
+    --skip-file: string       # Accept that the files that match are not archived, such as an encrypted database; may be repeated
     --restore                 # First restore every database that is archived but missing
     --if-stale: string@"nu-complete rqctl archive watch if_stale" # What to do at the start if the archive has commits that a database lacks, as on an old volume [default: restore if there is a command; otherwise archive only the other databases]
     --overlap                 # If another watcher is running on this volume, run the command at once, and archive when that watcher has exited
@@ -4619,6 +4622,10 @@ module completions {
     --help(-h)                # Print help (see more with '--help')
   ]
 
+  def "nu-complete rqctl restore plan fk" [] {
+    [ "y" "yes" "t" "true" "on" "1" "n" "no" "f" "false" "off" "0" ]
+  }
+
   def "nu-complete rqctl restore plan tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -4644,6 +4651,7 @@ module completions {
     --no-check                # Skip SQLite's integrity check of that file, the slowest step; the checksum is still checked
     --if-missing              # Do nothing if the file of --to exists, or if the cluster's database has data
     --if-backup-exists        # Exit with code 0 if the source is missing or empty; data that rq cannot read is an error
+    --fk: string@"nu-complete rqctl restore plan fk" # Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -4672,6 +4680,10 @@ module completions {
     source: path              # SQLite file or SQL dump (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest backup, or an archive to use its newest restore point. Encrypted data is read with --identity
   ]
 
+  def "nu-complete rqctl restore run fk" [] {
+    [ "y" "yes" "t" "true" "on" "1" "n" "no" "f" "false" "off" "0" ]
+  }
+
   def "nu-complete rqctl restore run tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -4697,6 +4709,7 @@ module completions {
     --no-check                # Skip SQLite's integrity check of that file, the slowest step; the checksum is still checked
     --if-missing              # Do nothing if the file of --to exists, or if the cluster's database has data
     --if-backup-exists        # Exit with code 0 if the source is missing or empty; data that rq cannot read is an error
+    --fk: string@"nu-complete rqctl restore run fk" # Enforce foreign keys and run their actions, or with --fk=false neither [default: from the profile or RQ_FK; otherwise enforce them, but refuse a statement that could cascade, unless the nodes have -fk]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -4829,7 +4842,7 @@ module completions {
     --delimiter: string       # Field delimiter: one character, or tab [default: auto-detect]
     --encoding: string        # Character encoding, like windows-1252 [default: from the byte-order mark, or UTF-8]
     --decimal: string@"nu-complete rqctl load decimal" # Decimal separator, for files in which it is ambiguous
-    --date-format: string     # Pattern of the values for date and time columns, as in %d/%m/%Y, or keep to store their text; may be repeated
+    --date-format: string     # Pattern of the values for date and time columns, as in %d/%m/%Y; excel for serial numbers, or keep to store the text; may be repeated
     --null: string            # Text that means NULL [default: an empty value; \N in TSV]
     --header: string          # Line number of the header, if other lines precede it
     --no-header               # The file has no header row
@@ -4840,7 +4853,7 @@ module completions {
     --keep-spaces             # Keep spaces after delimiters, even if the header has them too
     --trim                    # Trim whitespace around values
     --ragged                  # Accept rows with fewer or more values than the header
-    --mixed                   # Allow other text in numeric, date and boolean columns
+    --mixed                   # Allow other text in numeric, date and boolean columns, and whole numbers that their column rounds
     --keep-empty              # Insert rows without any value instead of skipping them
     --skip-empty              # Skip rows without any value, even in a file with one column
     --create                  # Create the table if it does not exist, inferring its columns from the file

@@ -49,9 +49,11 @@ fn encoded_statements_round_trip() {
         let printed = String::from_utf8_lossy(&body).into_owned();
         prop_assert_eq!(decode(&body, &options).map(|found| shown(&found)), Ok(shown(&list)));
         prop_assert!(serde_json::from_str::<serde_json::Value>(&printed).is_ok(), "{}", printed);
-        // Bytes after the list are ignored.
-        body.extend_from_slice(b" x");
+        // Only white space may follow the list.
+        body.extend_from_slice(b" \n");
         prop_assert_eq!(decode(&body, &options).map(|found| shown(&found)), Ok(shown(&list)));
+        body.push(b'x');
+        prop_assert!(decode(&body, &options).is_err());
         Ok(())
     });
 }

@@ -19,14 +19,11 @@ use crate::{
     spool::Input,
     stats::{ColumnStats, Tally, truth},
     table::{Column, Kind, Origin, Table},
-    walk::{Record, Walk},
+    walk::{CANCEL_CHECK_ROWS, Record, Walk},
 };
 
 /// The number of rows in a preview.
 const PREVIEW_ROWS: usize = 5;
-
-/// The number of rows between checks for cancellation.
-pub(crate) const CANCEL_CHECK_ROWS: u64 = 4096;
 
 /// The result of checking a file.
 #[derive(Clone, Debug)]

@@ -12,12 +12,11 @@ use rq_rows::{
 use rq_text::command_line;
 
 use crate::{
-    check::CANCEL_CHECK_ROWS,
     job::Job,
     spool::Input,
     stats::ColumnStats,
     table::{Origin, Table},
-    walk::Walk,
+    walk::{CANCEL_CHECK_ROWS, Walk},
 };
 
 /// How many different numbers of a column are remembered. A column of versions has far fewer.

@@ -15,6 +15,9 @@ use crate::{
     table::{Origin, REASON, Table},
 };
 
+/// The number of rows between checks for cancellation.
+pub(crate) const CANCEL_CHECK_ROWS: u64 = 4096;
+
 /// How many rows are searched for a header.
 const HEADER_SEARCH_ROWS: usize = 20;
 
