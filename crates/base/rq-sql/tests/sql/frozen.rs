@@ -177,7 +177,7 @@ fn the_count_of_orphans_is_frozen() {
     );
     let Ok(violation) = count.find_violation(&mut query);
     queries.push(violation.unwrap());
-    assert_eq!(digest(queries.into_iter()), "DIGEST");
+    assert_eq!(digest(queries.into_iter()), "eca92069ff232dd8");
 }
 
 #[test]
