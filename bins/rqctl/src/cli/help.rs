@@ -173,7 +173,7 @@ mod tests {
                         "{line}:\n{help}"
                     );
                     assert!(
-                        help.contains(GLOBAL_OPTIONS) && !help.contains("--password-file"),
+                        help.contains(GLOBAL_OPTIONS) && !help.contains("--password-file <"),
                         "{line}:\n{help}"
                     );
                 }

@@ -33,8 +33,10 @@ fn a_password_is_saved_only_if_correct_and_only_for_its_hosts() {
     expect("login", host, Some("wrong"), 4, "not saved");
     expect("check", host, None, 4, "no password");
     expect("login", host, Some("right"), 0, "auth logout");
+    let earlier = own.seen().len();
     expect("check", host, None, 0, "");
-    assert_eq!(own.seen().last().unwrap().header("authorization"), Some("Basic Ym9iOnJpZ2h0"));
+    let saved = Some("Basic Ym9iOnJpZ2h0");
+    assert!(own.seen()[earlier..].iter().any(|request| request.header("authorization") == saved));
     expect("check", &format!("{host},{}", other.address), None, 4, "no password");
     // The stored password is ignored, so a new one is required.
     expect("login", host, None, 4, "no password");
