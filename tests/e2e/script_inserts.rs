@@ -85,7 +85,7 @@ fn each_insert_commits_or_fails_as_it_would_alone() {
         ("INSERT", "VALUES (9, 'a', NULL), (1, 'a', NULL)"),
         ("INSERT OR FAIL", "VALUES (9, 'a', NULL), (1, 'a', NULL)"),
         ("INSERT OR ROLLBACK", "VALUES (9, 'a', NULL), (1, 'a', NULL)"),
-        ("INSERT", "VALUES (9, 'a', 3)"),
+        ("INSERT", "VALUES (9, 'a', 7)"),
         ("INSERT", "VALUES (9, 'rollback', NULL)"),
         ("INSERT", "VALUES (NULL, 'a', NULL), (NULL, 'fail', NULL)"),
         ("INSERT", "VALUES (9,\n nothing_here, NULL)"),
