@@ -266,7 +266,7 @@ impl Shell {
         Ok(())
     }
 
-    /// Keeps an item that has joined the enclosure, in case that must be repeated.
+    /// Records a statement, an import or new parameter values, in case the enclosure must be repeated.
     fn record_step(&mut self, item: &Item) {
         let Some(Enclosure { steps: Some(steps), .. }) = &mut self.session.enclosure else {
             return;
