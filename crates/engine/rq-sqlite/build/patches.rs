@@ -205,7 +205,10 @@ const NESTED_JOINS: &[(&str, &str)] =
 
 /// Texts that are replaced, so that a script has the effect that it has on a connection of its own.
 const SCRIPTS: &[(&str, &str)] = &[
-    ("\nstruct sqlite3 {", "\nstruct sqlite3 { u8 rq_skips_key_checks, rq_requires_insert;"),
+    (
+        "\nstruct sqlite3 {",
+        "\nstruct sqlite3 { u8 rq_skips_key_checks, rq_requires_insert, rq_requires_write;",
+    ),
     // `RESTRICT` is a check too, although SQLite compiles it as an action.
     (
         "action==OE_Restrict && (db->flags & SQLITE_DeferFKs)",

@@ -16,7 +16,7 @@
 //! | 9 | libSQL's `ALTER COLUMN … TO` (`apply/alter_column.rs`); stamped on every entry once all members know them |
 //! | 10 | a budget of disk space (`apply/space.rs`); the steps of a shrink (`shrink`); `ALTER COLUMN … TO` rebuilds every full-text index whose texts change, or fails if that would add to the index (`apply/alter_column/full_text.rs`); an entry that changes the planner's statistics raises the schema version (`apply/session/statistics.rs`); stamped on every entry once all members know them |
 //! | 11 | an entry can record the time zone of `'localtime'` and `'utc'`, which was always UTC (`local_time.rs`); `PRAGMA foreign_keys = ON EXCEPT DROP` (`apply/execute/drops.rs`); the schema is not parsed again after the use of a virtual table or the addition of an object (`apply/session/parsed_schema.rs`); stamped on every entry once all members know them |
-//! | 12 | the wrong results of SQLite 3.55.0 are fixed (`build/fixes`), for reads too (`read/readers/rules.rs`); `PRAGMA defer_orphan_check` (`apply/execute/orphans.rs`); outside a session, a write fails if it calls `last_insert_rowid()` before any insert of its request; stamped on every entry once all members know them |
+//! | 12 | the wrong results of SQLite 3.55.0 are fixed (`build/fixes`), for reads too (`read/readers/rules.rs`); `PRAGMA defer_orphan_check` (`apply/execute/orphans.rs`) and `PRAGMA check_each_commit` (`apply/execute/commits.rs`); outside a session, a write fails if it calls `last_insert_rowid()` before any insert of its request, or `changes()` or `total_changes()` outside a trigger and before any write; stamped on every entry once all members know them |
 
 /// The oldest rules.
 pub const OLDEST_RULES: u32 = 1;

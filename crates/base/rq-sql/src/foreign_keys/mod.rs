@@ -13,7 +13,7 @@ pub use schema::Schema;
 
 pub use crate::frozen::{
     drops::{ENFORCE_EXCEPT_DROP, OrphanCheck, TableRemoval, drop_exception_length},
-    orphans::{DEFER_ORPHAN_CHECK, OrphanCount},
+    orphans::{CHECK_EACH_COMMIT, DEFER_ORPHAN_CHECK, OrphanCount},
 };
 
 /// Turns enforcement off.

@@ -16,6 +16,13 @@ pub const DEFERRING_PRAGMA: &str = "defer_orphan_check";
 /// PRAGMA, it does nothing under the rules before 12.
 pub const DEFER_ORPHAN_CHECK: &str = "PRAGMA defer_orphan_check = ON";
 
+/// The name of the PRAGMA in [`CHECK_EACH_COMMIT`].
+pub const CHECKING_PRAGMA: &str = "check_each_commit";
+
+/// For the rest of a transaction, checks deferred foreign keys wherever a script would commit on its own: after each
+/// outermost savepoint, and after each write outside one. It too does nothing under the rules before 12.
+pub const CHECK_EACH_COMMIT: &str = "PRAGMA check_each_commit = ON";
+
 const ALL_PARENTS: &str = r#"SELECT DISTINCT lower(key."table")
     FROM main.sqlite_schema AS child, pragma_foreign_key_list(child.name, 'main') AS key
     WHERE child.type = 'table' ORDER BY 1"#;

@@ -14,7 +14,10 @@ use std::{
     },
 };
 
-use rq_sql::{frozen::orphans::DEFERRING_PRAGMA, schema::ObjectKind};
+use rq_sql::{
+    frozen::orphans::{CHECKING_PRAGMA, DEFERRING_PRAGMA},
+    schema::ObjectKind,
+};
 use rq_sync::lock;
 use rusqlite::{
     Connection,
@@ -332,11 +335,16 @@ fn check_pragma(
     facts.pragma = Some(Pragma::Plain);
     // An integrity check reads virtual tables.
     facts.uses_virtual_tables = true;
+    let of_tools = [
+        (DEFERRING_PRAGMA, Pragma::DefersOrphanCheck),
+        (CHECKING_PRAGMA, Pragma::ChecksEachCommit),
+    ];
     if now.rules >= RULES_12
-        && pragma_name.eq_ignore_ascii_case(DEFERRING_PRAGMA)
         && pragma_value.is_some_and(pragma::is_true)
+        && let Some((_, own)) =
+            of_tools.iter().find(|(name, _)| pragma_name.eq_ignore_ascii_case(name))
     {
-        facts.pragma = Some(Pragma::DefersOrphanCheck);
+        facts.pragma = Some(*own);
         return Ok(Authorization::Ignore);
     }
     match pragma::decide(pragma_name, pragma_value, now) {

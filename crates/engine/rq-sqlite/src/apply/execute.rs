@@ -9,6 +9,7 @@
 //! is lower than the exact limit) aborts the attempt with a [`Stop`] and never becomes a result.
 
 mod alter_column;
+mod commits;
 mod control;
 mod drops;
 mod failure;
@@ -77,6 +78,8 @@ pub(crate) struct Execution<'a> {
     nodes_enforce_keys: bool,
     drops: DropException,
     deferred_check: Option<Box<DeferredCheck>>,
+    /// Under `PRAGMA check_each_commit`, the number of open savepoints at which the script has no transaction of its own.
+    script_depth: Option<usize>,
     /// The offset of the last statement within its statement string.
     statement_offset: usize,
     /// The memory limit for the values of the current statement.
@@ -129,6 +132,7 @@ impl<'a> Execution<'a> {
             nodes_enforce_keys,
             drops: DropException::default(),
             deferred_check: None,
+            script_depth: None,
             statement_offset: 0,
             values_memory: settings.budget.memory,
             has_partial_changes: false,
@@ -201,7 +205,7 @@ impl<'a> Execution<'a> {
         if let Mode::Session(state) = self.request.mode {
             self.session.set_counters(state.counters);
         } else if self.session.rules() >= RULES_12 {
-            functions::require_insert(self.session.connection(), true);
+            functions::guard_counters(self.session.connection(), true);
         }
         if self.plan.exact_pages {
             self.session.limit_pages(self.settings.budget)?;
@@ -360,6 +364,7 @@ impl<'a> Execution<'a> {
             }
             begins_with_read.get_or_insert(prepared.is_read_only());
             let ran = self.run_statement(&mut compiled, &mut arguments)?;
+            let ran = self.end_statement(&compiled, ran)?;
             self.session.return_to_cache(compiled, rest);
             if ran.is_err() || is_blank(following) {
                 return Ok(ran);
@@ -441,6 +446,7 @@ impl<'a> Execution<'a> {
                     self.defer_orphan_check();
                     return Ok(self.done_result());
                 }
+                Some(Pragma::ChecksEachCommit) => return Ok(self.check_each_commit()),
                 Some(Pragma::Echoes(name, number)) => {
                     return Ok(Ok(self.echo_outcome(name, number)));
                 }
@@ -473,6 +479,27 @@ impl<'a> Execution<'a> {
             return self.step_checked(statement, ordinal);
         }
         self.step_as_unit(statement, ordinal)
+    }
+
+    /// Does what must follow a statement, and returns its final result.
+    fn end_statement(
+        &mut self,
+        statement: &ClientStatement,
+        ran: StatementResult,
+    ) -> Result<StatementResult, Stop> {
+        let writes = statement.compiled.statement.as_ref().is_some_and(|it| !it.is_read_only());
+        if writes && statement.facts.counts_rows() {
+            functions::record_write(self.session.connection());
+        }
+
+        // A query never counts as a commit, because the entry of an interactive transaction omits it.
+        if ran.is_ok()
+            && (writes || statement.facts.control.is_some())
+            && let Some(error) = self.check_commit_of_script()?
+        {
+            return Ok(Err(error));
+        }
+        Ok(ran)
     }
 
     /// Runs a statement within a client's transaction, which may be committed although the statement failed. Savepoints

@@ -131,6 +131,8 @@ pub(crate) enum Pragma {
     Optimizes,
     /// Makes the engine count orphans at the commit, instead of checking each statement.
     DefersOrphanCheck,
+    /// Makes the engine check deferred foreign keys wherever an enclosed script would commit.
+    ChecksEachCommit,
     /// Returns the value it was given, in the named column; SQLite does nothing.
     Echoes(&'static str, i64),
 }

@@ -48,6 +48,11 @@ impl ClientTransaction {
         !self.frames.is_empty()
     }
 
+    /// The number of open savepoints, including a transaction.
+    pub(crate) fn depth(&self) -> usize {
+        self.frames.len()
+    }
+
     /// Whether this statement would commit the client's transaction.
     pub(crate) fn is_committed_by(&self, control: &Control) -> bool {
         !self.is_within_unit

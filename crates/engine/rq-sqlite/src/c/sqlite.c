@@ -33,12 +33,28 @@ static int rq_local_time(sqlite3_context *context, long long seconds, void *fiel
   return gmtime_r(&time, fields)==0;
 }
 
-/* Sets whether a write fails if it calls last_insert_rowid() before an insert has given that a value. */
-void rq_require_insert(sqlite3 *db, int is_required){
-  db->rq_requires_insert = is_required!=0;
+/* Sets whether a write fails if it reads a counter that no earlier statement has set. */
+void rq_guard_counters(sqlite3 *db, int is_guarded){
+  db->rq_requires_insert = db->rq_requires_write = is_guarded!=0;
 }
 
-/* Fails a call of last_insert_rowid() as rq_require_insert() says, and returns whether it has. */
+/* Records that a statement has given changes() a value. */
+void rq_record_write(sqlite3 *db){
+  db->rq_requires_write = 0;
+}
+
+/* Fails a call of changes() or total_changes() as rq_guard_counters() says, and returns whether it has.
+** A trigger is exempt, because it also sees the counts of its own statements. */
+int rq_refuse_missing_changes(sqlite3_context *context){
+  sqlite3 *db = sqlite3_context_db_handle(context);
+  Vdbe *statement = context->pVdbe;
+  if( !db->rq_requires_write || statement==0 || statement->readOnly || statement->pFrame ) return 0;
+  sqlite3_result_error(context, "changes() and total_changes() would be 0, because they only see the writes of "
+    "their own request: send the earlier write and this statement in one request", -1);
+  return 1;
+}
+
+/* Fails a call of last_insert_rowid() as rq_guard_counters() says, and returns whether it has. */
 static int rq_refuse_missing_rowid(sqlite3_context *context){
   sqlite3 *db = sqlite3_context_db_handle(context);
   if( !db->rq_requires_insert || db->lastRowid!=0 || context->pVdbe==0 || context->pVdbe->readOnly ) return 0;

@@ -47,7 +47,9 @@ const RANDOM_BYTE_UNITS: u64 = 12;
 
 unsafe extern "C" {
     fn rq_reset_temporary(database: *mut ffi::sqlite3) -> c_int;
-    fn rq_require_insert(database: *mut ffi::sqlite3, is_required: c_int);
+    fn rq_guard_counters(database: *mut ffi::sqlite3, is_guarded: c_int);
+    fn rq_record_write(database: *mut ffi::sqlite3);
+    fn rq_refuse_missing_changes(context: *mut ffi::sqlite3_context) -> c_int;
     fn rq_set_changes(database: *mut ffi::sqlite3, changes: i64);
     fn rq_set_case_sensitive_like(database: *mut ffi::sqlite3, on: c_int) -> c_int;
 }
@@ -78,12 +80,21 @@ pub(crate) fn reset_temporary(writer: &Connection) -> bool {
     writer.is_autocommit() && unsafe { rq_reset_temporary(database) } != 0
 }
 
-/// Sets whether a write fails if it calls `last_insert_rowid()` before an insert has given that a value.
-pub(crate) fn require_insert(writer: &Connection, is_required: bool) {
+/// Sets whether a write fails if it calls `last_insert_rowid()` before an insert has given that a value, or
+/// `changes()` or `total_changes()` before [`record_write`].
+pub(crate) fn guard_counters(writer: &Connection, is_guarded: bool) {
     // SAFETY: the handle is used only for the next call while the connection is borrowed.
     let database = unsafe { writer.handle() };
     // SAFETY: the connection is alive and used by this thread.
-    unsafe { rq_require_insert(database, is_required.into()) };
+    unsafe { rq_guard_counters(database, is_guarded.into()) };
+}
+
+/// Records that a client's statement has given `changes()` a value.
+pub(crate) fn record_write(writer: &Connection) {
+    // SAFETY: the handle is used only for the next call while the connection is borrowed.
+    let database = unsafe { writer.handle() };
+    // SAFETY: the connection is alive and used by this thread.
+    unsafe { rq_record_write(database) };
 }
 
 /// Makes `changes()` return 0.
@@ -264,6 +275,11 @@ unsafe extern "C" fn changes(
     _: *mut *mut ffi::sqlite3_value,
 ) {
     // SAFETY: SQLite passes the context of the running call.
+    if unsafe { rq_refuse_missing_changes(context) } != 0 {
+        return;
+    }
+
+    // SAFETY: SQLite passes the context of the running call.
     let database = unsafe { ffi::sqlite3_context_db_handle(context) };
     // SAFETY: the connection is open, because it is running this call.
     let count = unsafe { ffi::sqlite3_changes64(database) };
@@ -276,6 +292,11 @@ unsafe extern "C" fn total_changes(
     _: c_int,
     _: *mut *mut ffi::sqlite3_value,
 ) {
+    // SAFETY: SQLite passes the context of the running call.
+    if unsafe { rq_refuse_missing_changes(context) } != 0 {
+        return;
+    }
+
     // SAFETY: SQLite passes the context of the running call.
     let database = unsafe { ffi::sqlite3_context_db_handle(context) };
     // SAFETY: `database` is the connection that is running this call, so it is open.

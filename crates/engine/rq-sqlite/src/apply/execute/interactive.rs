@@ -28,6 +28,7 @@ pub(crate) struct SuspendedExecution {
     compile_steps_left: u64,
     transaction: ClientTransaction,
     deferred_check: Option<Box<DeferredCheck>>,
+    script_depth: Option<usize>,
     writes_schema: bool,
 }
 
@@ -80,6 +81,7 @@ impl Execution<'_> {
             compile_steps_left,
             transaction,
             deferred_check,
+            script_depth,
             writes_schema,
             ..
         } = self;
@@ -89,6 +91,7 @@ impl Execution<'_> {
             compile_steps_left,
             transaction,
             deferred_check,
+            script_depth,
             writes_schema,
         }
     }
@@ -101,6 +104,7 @@ impl Execution<'_> {
             compile_steps_left,
             transaction,
             deferred_check,
+            script_depth,
             writes_schema,
         } = suspended;
         Self {
@@ -109,6 +113,7 @@ impl Execution<'_> {
             compile_steps_left,
             transaction,
             deferred_check,
+            script_depth,
             writes_schema,
             ..self
         }
@@ -139,6 +144,8 @@ impl Execution<'_> {
         let is_fatal = |error: &SqlError| match error.kind {
             ErrorKind::Budget | ErrorKind::StepLimit => true,
             ErrorKind::ResultTooLarge => error.origin == Origin::Write,
+            // The same holds for a write that fails the check of `PRAGMA check_each_commit`.
+            ErrorKind::Constraint => self.script_depth.is_some(),
             _ => false,
         };
         match &result.outcome {

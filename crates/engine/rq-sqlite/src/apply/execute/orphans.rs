@@ -20,7 +20,6 @@ use crate::{
         plan::Stop,
         transaction::foreign_key_violation,
     },
-    entry::Mode,
     error::SqliteError,
 };
 
@@ -45,9 +44,10 @@ impl Execution<'_> {
     /// Runs the PRAGMA. It has an effect only in a transaction that lasts for its request, and only if the client
     /// could have turned foreign keys off instead.
     pub(super) fn defer_orphan_check(&mut self) {
-        let is_in_transaction = self.request.transaction
-            || matches!(self.request.mode, Mode::Session(_)) && self.transaction.is_open();
-        if is_in_transaction && self.session.enforces_foreign_keys() && !self.nodes_enforce_keys {
+        if self.is_one_transaction()
+            && self.session.enforces_foreign_keys()
+            && !self.nodes_enforce_keys
+        {
             self.deferred_check.get_or_insert_default();
             self.session.skip_key_checks(true);
             // The queries of the check use virtual tables.

@@ -86,7 +86,7 @@ impl WriterConnection {
     }
 
     pub(super) fn restore_settings(&mut self) -> Result<(), SqliteError> {
-        functions::require_insert(&self.connection, false);
+        functions::guard_counters(&self.connection, false);
         self.skip_key_checks(false);
         if self.writes_schema {
             self.set_writable_schema(Writable::Off)?;
