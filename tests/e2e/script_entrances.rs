@@ -93,6 +93,79 @@ fn a_script_leaves_the_data_of_sqlite3_or_loses_nothing() {
     assert!(same > refused && refused > 0);
 }
 
+/// The temporary table makes the shell enclose the script, and `.param` moves that transaction to the server.
+#[test]
+fn a_script_that_enforces_foreign_keys_stops_at_its_own_commit() {
+    let (node, mut desk) = (Node::start(), Desk::new());
+    desk.connect(&node);
+    let setup = "DROP TABLE IF EXISTS late; DROP TABLE IF EXISTS early; DROP TABLE IF EXISTS p;
+        CREATE TABLE p (id PRIMARY KEY); INSERT INTO p VALUES (1);
+        CREATE TABLE late (p REFERENCES p DEFERRABLE INITIALLY DEFERRED); INSERT INTO late VALUES (1);
+        CREATE TABLE early (p REFERENCES p)";
+    let deferral = "BEGIN; PRAGMA defer_foreign_keys = ON; INSERT INTO early VALUES (2); INSERT INTO p VALUES (2);";
+
+    for (writes, succeeds) in [
+        ("BEGIN; INSERT INTO late VALUES (9);\nCOMMIT;".to_owned(), false),
+        ("SAVEPOINT a; INSERT INTO late VALUES (9);\nRELEASE a;".to_owned(), false),
+        ("\nINSERT INTO late VALUES (9);".to_owned(), false),
+        (format!("{deferral} COMMIT;\nINSERT INTO early VALUES (9);"), false),
+        (format!("{deferral}\nINSERT INTO early VALUES (9); INSERT INTO p VALUES (9); END;"), true),
+        ("BEGIN; INSERT INTO late VALUES (9); INSERT INTO p VALUES (9);\nEND;".to_owned(), true),
+    ] {
+        for (command, middle) in [
+            ("rqsh -y -f s.sql", ""),
+            ("rqsh -y -f s.sql", "SELECT 1;\n.param set :a (SELECT count(*) FROM kept)"),
+            ("rqctl load s.sql", ""),
+            ("(echo -n 'VACUUM;'; cat s.sql) | rqctl load -", ""),
+        ] {
+            node.execute(&json!([setup]).to_string());
+            let middle = if middle.is_empty() { "\n" } else { middle };
+            let script = format!(
+                "PRAGMA foreign_keys = ON; CREATE TEMP TABLE kept (p); {middle}\n{writes}
+                 DELETE FROM early; DELETE FROM late WHERE p NOT IN kept;"
+            );
+            fs::write(desk.path("s.sql"), &script).unwrap();
+
+            let (code, output) = desk.run(command);
+            let context = format!("{command}\n{script}\n{output}");
+            assert_eq!(code == 0, succeeds, "{context}");
+            assert_eq!(node.value("SELECT count(*) FROM late"), u8::from(!succeeds), "{context}");
+            if !succeeds {
+                assert!(output.contains("FOREIGN KEY constraint failed"), "{context}");
+                assert!(output.contains("s.sql:4") || output.contains("line 4"), "{context}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_write_does_not_store_the_count_of_no_write() {
+    let node = Node::start();
+    node.execute(
+        &json!([
+            "CREATE TABLE log (n DEFAULT (changes())); CREATE VIEW counted AS SELECT total_changes();
+             CREATE TABLE t (a); CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO log SELECT changes(); END"
+        ])
+        .to_string(),
+    );
+    for write in [
+        "INSERT INTO log VALUES (changes())",
+        "INSERT INTO log DEFAULT VALUES",
+        "INSERT INTO log SELECT * FROM counted",
+    ] {
+        let response = node.post("/db/execute", json!([write]).to_string()).text();
+        assert!(response.contains("in one request"), "{response}");
+    }
+    assert_eq!(node.value("SELECT changes() + count(*) FROM log"), 0);
+
+    // The advice works, also after a write that has changed nothing. A trigger is exempt.
+    node.execute(
+        r#"["DELETE FROM t", "INSERT INTO log DEFAULT VALUES", "INSERT INTO log DEFAULT VALUES"]"#,
+    );
+    node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
+    assert_eq!(node.value("SELECT group_concat(n) FROM log"), "0,1,0");
+}
+
 #[test]
 fn a_write_does_not_store_the_rowid_of_no_insert() {
     let node = Node::start();

@@ -87,6 +87,7 @@ fn an_error_names_the_file_and_the_line_of_its_statement() {
             "s.sql:2: ",
             "replace the rows of docs",
         ),
+        ("SELECT 1;\nBEGIN;\nINSERT INTO log VALUES (1);\n", "s.sql:2", "COMMIT"),
         (
             "INSERT INTO docs VALUES (7);\nINSERT INTO users VALUES (8, '');",
             "s.sql:1: ",
@@ -352,8 +353,8 @@ fn a_rowid_outlasts_an_insert_that_adds_no_row() {
 
     desk.ok("rqsh -c 'CREATE TABLE tags (name PRIMARY KEY) WITHOUT ROWID'");
     fs::write(desk.path("s.sql"), script("INSERT INTO tags VALUES ('new')")).unwrap();
-    assert!(desk.run("rqsh -f s.sql").1.contains("put BEGIN before the insert"));
-    assert_eq!(node.value("SELECT group_concat(text) FROM log"), "3");
+    desk.ok("rqsh -f s.sql");
+    assert_eq!(node.value("SELECT group_concat(text) FROM log"), "3,4");
 }
 
 #[test]

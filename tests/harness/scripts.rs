@@ -17,7 +17,7 @@ pub const STATE: &str = "SELECT format('%s / %s / %s', \
 
 const OWNERS: &str = "(id INTEGER PRIMARY KEY, name)";
 
-/// What a piece of a script may do that a tool need not accept.
+/// What a passage of a script may do that a tool need not accept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Trait {
     /// Nothing: every entrance must run it.
@@ -30,12 +30,12 @@ enum Trait {
     Orphans,
 }
 
-/// A piece of a script. `#` stands for a number that no other piece has.
+/// A passage of a script. `#` stands for a number that no other passage has.
 ///
-/// A failure may leave the data from before or after a piece, and from each `|` within it.
-type Piece = (Trait, &'static str);
+/// A failure may leave the data from before or after a passage, and from each `|` within it.
+type Passage = (Trait, &'static str);
 
-const PIECES: &[Piece] = &[
+const PASSAGES: &[Passage] = &[
     (Trait::Sound, "INSERT INTO journal VALUES (#); | INSERT INTO journal VALUES ('a;b');"),
     (
         Trait::Sound,
@@ -120,8 +120,8 @@ const PIECES: &[Piece] = &[
     ),
 ];
 
-/// The pieces that fail, or leave an orphan.
-const FAULTY_PIECES: &[Piece] = &[
+/// The passages that fail, or leave an orphan.
+const FAULTY_PASSAGES: &[Passage] = &[
     (Trait::Sound, "INSERT INTO journal VALUES (#); | INSERT INTO owners VALUES (1, 'twice');"),
     (Trait::Sound, "BEGIN; DELETE FROM journal; INSERT INTO missing VALUES (1); COMMIT;"),
     (Trait::Sound, "COMMIT;"),
@@ -175,12 +175,12 @@ impl RandomScript {
              INSERT INTO journal VALUES ('first');"
         );
 
-        let mut pieces: Vec<_> = (0..=random.below(4)).map(|_| *random.pick(PIECES)).collect();
+        let mut passages: Vec<_> = (0..=random.below(4)).map(|_| *random.pick(PASSAGES)).collect();
         if random.below(3) == 0 {
-            pieces.insert(random.index(pieces.len() + 1), *random.pick(FAULTY_PIECES));
+            passages.insert(random.index(passages.len() + 1), *random.pick(FAULTY_PASSAGES));
         }
-        let has = |wanted| pieces.iter().any(|(found, _)| *found == wanted);
-        let texts = pieces.iter().zip(1..).map(|((_, text), number)| {
+        let has = |wanted| passages.iter().any(|(found, _)| *found == wanted);
+        let texts = passages.iter().zip(1..).map(|((_, text), number)| {
             text.replace('#', &(number * 1001).to_string())
                 .replace("OWNERS", OWNERS)
                 .replace("ITEMS", &items)

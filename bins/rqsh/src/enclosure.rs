@@ -95,11 +95,14 @@ impl Shell {
         if self.session.transaction.is_some() {
             return Ok(());
         }
-        let reason = self.scripts.plan.current_reason().filter(|_| self.options.stops_on_error);
-        let cause = match reason.cloned() {
-            Some(reason) => EnclosureCause::Planned(reason),
-            None if self.drops_parent(item)? => EnclosureCause::Drop,
-            None => return Ok(()),
+        let cause = if self.options.stops_on_error
+            && let Some(reason) = self.scripts.plan.current_reason()
+        {
+            EnclosureCause::Planned(reason.clone())
+        } else if self.drops_parent(item)? {
+            EnclosureCause::Drop
+        } else {
+            return Ok(());
         };
         if self.can_enclose() {
             self.begin_enclosure(cause);
@@ -307,7 +310,8 @@ impl Shell {
         self.scripts.failed_at = None;
         self.scripts.plan.skip_current_span();
 
-        let (name, plan) = (Arc::clone(&self.scripts.name), std::mem::take(&mut self.scripts.plan));
+        let name = Arc::clone(&self.scripts.name);
+        let plan = std::mem::take(&mut self.scripts.plan);
         // The end of the input counts as part of its script.
         self.scripts.depth += 1;
         let done = steps.into_iter().try_for_each(|step| match step {
@@ -328,7 +332,8 @@ impl Shell {
             }
         });
         self.scripts.depth -= 1;
-        (self.scripts.name, self.scripts.plan) = (name, plan);
+        self.scripts.name = name;
+        self.scripts.plan = plan;
         done
     }
 

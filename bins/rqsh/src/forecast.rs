@@ -13,12 +13,17 @@ use std::{
     time::Duration,
 };
 
+use rq_api::params::Params;
+use rq_client::Statement;
 use rq_command::foreign_keys::refusal;
 use rq_sql::{
     foreign_keys::Review,
-    script::{Plan, Reason, Refusal, Survey},
+    script::{Carryover, Plan, Reason, Refusal, Survey},
 };
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    results::{first_column_texts, first_rows},
+};
 
 use crate::{
     catalog::CommandId,
@@ -218,13 +223,17 @@ impl Shell {
         let statements = forecast.items().filter(|item| item.kind == ItemKind::Statement);
         let texts: Vec<_> = statements.map(|item| item.text.as_str()).collect();
         let review = self.review_ahead(&texts);
+        if forecast.items().any(|item| Carryover::needs_tables_without_rowid(&item.text)) {
+            self.find_tables_without_rowid();
+        }
         let survey =
             Survey::new(review, self.session.carryover.clone(), self.session.transaction_start());
         let (Plan { mut spans, refusal: refused, review: whole }, is_predictable) =
             forecast.survey(survey);
 
-        if let Some((step, refused)) =
-            refused.filter(|_| extent.has_start && self.options.stops_on_error)
+        if extent.has_start
+            && self.options.stops_on_error
+            && let Some((step, refused)) = refused
         {
             return Err(refused_step(&forecast.steps[step], &refused));
         }
@@ -257,6 +266,17 @@ impl Shell {
                 && !forecast.steps.iter().any(|step| matches!(step, Step::Unknown)),
         };
         Ok(())
+    }
+
+    /// Looks up the tables whose inserts do not set `last_insert_rowid()`. If the user may not read that list, the node
+    /// refuses a write whose transaction begins too late.
+    fn find_tables_without_rowid(&mut self) {
+        let query = [Statement::new(Carryover::WITHOUT_ROWID_QUERY)];
+        let params = Params::default();
+        let received = self.connection.wait(self.connection.client().query(&query, &params));
+        if let Ok(rows) = received.and_then(first_rows) {
+            self.session.carryover.add_tables_without_rowid(first_column_texts(rows));
+        }
     }
 
     /// A copy of the review for statements that are read ahead, if they need one.

@@ -8,7 +8,8 @@ use rq_command::foreign_keys::{advice, begin_review, refusal, schema_version};
 use rq_sql::{
     classify::{Kind, begins_with, kind, pragma_assignment},
     foreign_keys::{
-        DEFER_ORPHAN_CHECK, DISABLE, ENFORCE_EXCEPT_DROP, OrphanCheck, Review, TableRemoval,
+        CHECK_EACH_COMMIT, DEFER_ORPHAN_CHECK, DISABLE, ENFORCE_EXCEPT_DROP, OrphanCheck, Review,
+        TableRemoval,
     },
     literal::quote_text,
     sqlite_messages::is_missing_parent,
@@ -108,8 +109,19 @@ impl Shell {
         self.session.foreign_keys.pragma = pragma;
         let defers_check =
             self.session.foreign_keys.defers_check && pragma.is_some_and(|it| it != DISABLE);
-        let pragmas = pragma.into_iter().chain(defers_check.then_some(DEFER_ORPHAN_CHECK));
+        let checks_commits = is_transaction && self.checks_each_commit();
+        let pragmas = pragma
+            .into_iter()
+            .chain(defers_check.then_some(DEFER_ORPHAN_CHECK))
+            .chain(checks_commits.then_some(CHECK_EACH_COMMIT));
         Ok(pragmas.map(Statement::new).chain(self.session.pragmas.values().cloned()).collect())
+    }
+
+    /// Whether an enclosure is open whose script has turned enforcement on, so that its own commits can fail.
+    pub(crate) fn checks_each_commit(&self) -> bool {
+        self.session.enclosure.is_some()
+            && self.session.pragmas.contains_key("foreign_keys")
+            && self.foreign_keys_choice() == Some(true)
     }
 
     /// Whether an error says that a parent is missing, and it is the shell that has enforced that.
@@ -188,11 +200,10 @@ impl Shell {
         let removals: Vec<_> = statements.map(|it| TableRemoval::parse(&it.sql)).collect();
         let first_drop =
             removals.iter().position(|removal| matches!(removal, Some(TableRemoval::Drop(_))));
-        let Some(first_drop) =
-            first_drop.filter(|_| !self.is_typed() && pragma == Some(ENFORCE_EXCEPT_DROP))
-        else {
+        let Some(first_drop) = first_drop else { return Ok(()) };
+        if self.is_typed() || pragma != Some(ENFORCE_EXCEPT_DROP) {
             return Ok(());
-        };
+        }
 
         let mut check = OrphanCheck::default();
         for removal in removals.iter().flatten() {

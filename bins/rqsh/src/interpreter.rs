@@ -155,8 +155,9 @@ impl Shell {
         let is_planned = self.scripts.plan.includes_next_script();
         let outer_plan = (!is_planned).then(|| std::mem::take(&mut self.scripts.plan));
         let outer_name = std::mem::replace(&mut self.scripts.name, name.into());
-        let (outer_line, outer_knowledge) = (self.scripts.line, self.session.foreign_keys.script);
-        if let Some(review) = self.session.foreign_keys.review.as_mut().filter(|_| !is_planned) {
+        let outer_line = self.scripts.line;
+        let outer_knowledge = self.session.foreign_keys.script;
+        if !is_planned && let Some(review) = &mut self.session.foreign_keys.review {
             review.allow_dump();
         }
 
@@ -169,7 +170,8 @@ impl Shell {
         }
         self.scripts.depth -= 1;
 
-        (self.scripts.name, self.scripts.line) = (outer_name, outer_line);
+        self.scripts.name = outer_name;
+        self.scripts.line = outer_line;
         self.session.foreign_keys.script = outer_knowledge;
         if let Some(plan) = outer_plan {
             self.scripts.plan = plan;
@@ -208,7 +210,7 @@ impl Shell {
             let part =
                 reader.next_part(self.wait_max()).ok_or_else(|| self.time_out_enclosure())?;
             self.record_wait(part.waited);
-            if let Some(ScriptEnd::Refused(reason)) = part.end.as_ref().filter(|_| has_start) {
+            if has_start && let Some(ScriptEnd::Refused(reason)) = &part.end {
                 return Err(refused_at_start(reason));
             }
             if !is_planned {

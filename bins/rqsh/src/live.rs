@@ -12,7 +12,7 @@ use rq_client::{
     Executed, Statement, Transaction as ServerTransaction, TransactionError, TransactionMode,
     TransactionOptions, Value,
 };
-use rq_sql::foreign_keys::{DEFER_ORPHAN_CHECK, ENFORCE_EXCEPT_DROP, Review};
+use rq_sql::foreign_keys::{CHECK_EACH_COMMIT, DEFER_ORPHAN_CHECK, ENFORCE_EXCEPT_DROP, Review};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -246,6 +246,9 @@ impl Shell {
             && self.session.foreign_keys.session_pragma == Some(ENFORCE_EXCEPT_DROP)
         {
             self.send_live(&[Statement::new(DEFER_ORPHAN_CHECK)]).1?;
+        }
+        if self.checks_each_commit() {
+            self.send_live(&[Statement::new(CHECK_EACH_COMMIT)]).1?;
         }
         Ok(true)
     }

@@ -1,12 +1,16 @@
 //! Follows what a connection would carry from one transaction to the next: temporary objects and counters.
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
 
 use super::{Savepoints, Transition};
 use crate::{
     access::{Access, access},
     classify::{begins_with, creates_temporary, kind, mentions},
-    export::{has_keyword, triggering_table},
+    export::{has_keyword, name_after, triggering_table},
     foreign_keys::TableRemoval,
     frozen::cursor::Cursor,
     token::{Token, TokenKind, tokens},
@@ -68,6 +72,8 @@ pub struct Carryover {
     counters: [Option<usize>; 3],
     /// The last transaction with an insert that adds a row whenever it succeeds.
     certain_insert: Option<usize>,
+    /// The lowercase names of the tables and views whose inserts do not set `last_insert_rowid()`.
+    without_rowid: Arc<BTreeSet<String>>,
 }
 
 /// The start of a `CREATE` or `DROP`.
@@ -81,6 +87,21 @@ struct Definition {
 }
 
 impl Carryover {
+    /// The query for the names that [`Self::add_tables_without_rowid`] needs. The comment keeps it out of the statistics.
+    pub const WITHOUT_ROWID_QUERY: &'static str =
+        "/*rq*/SELECT name FROM pragma_table_list WHERE wr OR type = 'view'";
+
+    /// Whether a script with this statement or command needs [`Self::add_tables_without_rowid`].
+    pub fn needs_tables_without_rowid(text: &str) -> bool {
+        mentions(text, "last_insert_rowid")
+    }
+
+    /// Names the existing tables and views whose inserts do not set `last_insert_rowid()`.
+    pub fn add_tables_without_rowid(&mut self, names: impl IntoIterator<Item = String>) {
+        let names = names.into_iter().map(|name| name.to_ascii_lowercase());
+        Arc::make_mut(&mut self.without_rowid).extend(names);
+    }
+
     /// The position of the next statement.
     pub fn position(&self) -> usize {
         self.position
@@ -109,25 +130,20 @@ impl Carryover {
     pub fn add(&mut self, sql: &str) {
         let origin = self.transaction();
         if changes_rows(sql) {
-            let [rowid, changes, total] = &mut self.counters;
-            if !begins_with(sql, &["update", "delete"]) {
-                *rowid = Some(origin);
-                let may_add_none = ["ignore", "conflict", "select"]
-                    .iter()
-                    .any(|word| mentions(sql, word) && has_keyword(sql, word));
-                if !may_add_none {
-                    self.certain_insert = Some(origin);
-                }
-            }
-            *changes = Some(origin);
-            total.get_or_insert(origin);
+            self.count_write(sql, origin);
         } else if let Some(TableRemoval::Rename { old, new }) = TableRemoval::parse(sql) {
+            if self.without_rowid.contains(&old) {
+                self.add_tables_without_rowid([new.clone()]);
+            }
             if self.oldest_object(sql).is_some() {
                 let objects = &mut Arc::make_mut(&mut self.temporaries).objects;
                 let renamed = objects.remove(&old);
                 objects.extend(renamed.map(|origin| (new, origin)));
             }
         } else if let Some(definition) = Definition::parse(sql) {
+            if !definition.is_drop && lacks_rowid(sql) {
+                self.add_tables_without_rowid([definition.name.clone()]);
+            }
             self.define(definition, sql, origin);
         } else {
             match self.savepoints.follow(&kind(sql), &mut self.temporaries) {
@@ -144,7 +160,8 @@ impl Carryover {
     pub fn need_of(&self, sql: &str) -> Option<(usize, Need)> {
         let counters = COUNTERS.into_iter().zip(self.counters);
         let counters = counters.filter_map(|(name, origin)| {
-            origin.filter(|_| calls(sql, name)).map(|origin| (origin, Need::Counter(name)))
+            let origin = origin?;
+            calls(sql, name).then_some((origin, Need::Counter(name)))
         });
         counters.chain(self.temporary_need_of(sql)).min_by_key(|(origin, _)| *origin)
     }
@@ -152,7 +169,8 @@ impl Carryover {
     /// What the next statement needs if the latest inserts have added no row, with the position of its transaction.
     pub(super) fn possible_need_of(&self, sql: &str) -> Option<(usize, Need)> {
         let [name, ..] = COUNTERS;
-        self.certain_insert.filter(|_| calls(sql, name)).map(|origin| (origin, Need::Counter(name)))
+        let origin = self.certain_insert?;
+        calls(sql, name).then_some((origin, Need::Counter(name)))
     }
 
     /// Like [`Self::need_of`], for a session, which keeps its counters.
@@ -175,6 +193,31 @@ impl Carryover {
             objects.get(&dropped.name)
         };
         origin.is_some_and(|origin| *origin < start)
+    }
+
+    /// Records the counters that a write of the transaction `origin` sets.
+    fn count_write(&mut self, sql: &str, origin: usize) {
+        let [rowid, changes, total] = &mut self.counters;
+        *changes = Some(origin);
+        total.get_or_insert(origin);
+        if begins_with(sql, &["update", "delete"]) {
+            return;
+        }
+
+        let keeps_rowid = !self.without_rowid.is_empty()
+            && table_of_insert(sql).is_some_and(|table| self.without_rowid.contains(&table));
+        if keeps_rowid {
+            rowid.get_or_insert(origin);
+            return;
+        }
+
+        *rowid = Some(origin);
+        let may_add_none = ["ignore", "conflict", "select"]
+            .iter()
+            .any(|word| mentions(sql, word) && has_keyword(sql, word));
+        if !may_add_none {
+            self.certain_insert = Some(origin);
+        }
     }
 
     fn define(&mut self, definition: Definition, sql: &str, origin: usize) {
@@ -273,6 +316,19 @@ fn changes_rows(sql: &str) -> bool {
         && access(sql) == Access::Write
 }
 
+/// The table or view that an insert names, in lowercase.
+fn table_of_insert(sql: &str) -> Option<String> {
+    let into = tokens(sql).find(|token| token.is_word("into"))?;
+    name_after(&sql[into.start..], &["INTO"])
+}
+
+/// Whether a `CREATE` defines a view, or a table `WITHOUT ROWID`.
+fn lacks_rowid(sql: &str) -> bool {
+    let words: Vec<_> = tokens(sql).filter(Token::is_significant).collect();
+    words.iter().take(3).any(|word| word.is_word("view"))
+        || words.windows(2).any(|pair| pair[0].is_word("without") && pair[1].is_word("rowid"))
+}
+
 /// The table on which a statement creates an index or a trigger, in lowercase.
 fn table_of_index_or_trigger(sql: &str) -> Option<String> {
     let mut words = tokens(sql).filter(Token::is_significant);
@@ -296,6 +352,6 @@ fn possible_names(sql: &str) -> impl Iterator<Item = String> {
             "," | "(" | "=" => token.kind != TokenKind::String || begins_with(sql, &["pragma"]),
             _ => BEFORE_NAMES.iter().any(|word| previous.is_word(word)),
         };
-        token.name().filter(|_| is_possible).map(|name| name.to_ascii_lowercase())
+        if is_possible { Some(token.name()?.to_ascii_lowercase()) } else { None }
     })
 }

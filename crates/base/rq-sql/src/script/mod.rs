@@ -10,7 +10,7 @@ mod savepoints;
 mod survey;
 
 pub use carryover::{Carryover, Need, counter};
-pub use savepoints::{Savepoints, Transition};
+pub use savepoints::{BEGIN_OWN_TRANSACTION, END_OWN_TRANSACTION, Savepoints, Transition};
 pub use survey::{Plan, Reason, Refusal, Span, Survey};
 
 #[cfg(test)]

@@ -2,6 +2,15 @@
 
 use crate::classify::{Kind, kind};
 
+/// The name of the savepoint that replaces a script's own transaction within a larger one.
+const OWN_TRANSACTION: &str = "rq_script";
+
+/// Replaces a script's `BEGIN` within a larger transaction.
+pub const BEGIN_OWN_TRANSACTION: &str = "SAVEPOINT rq_script";
+
+/// Replaces a script's `COMMIT` within a larger transaction.
+pub const END_OWN_TRANSACTION: &str = "RELEASE rq_script";
+
 /// The open transaction and its savepoints, each with a state of type `T` at its start.
 #[derive(Clone, Debug)]
 pub struct Savepoints<T = ()> {
@@ -77,13 +86,26 @@ impl Savepoints {
     /// Follows a statement, and returns the statements that have its effect within a larger transaction.
     /// Returns `None` for one that is [misplaced](Transition::Misplaced), which must not be run there.
     pub fn enclose<'a>(&mut self, sql: &'a str) -> Option<Vec<&'a str>> {
+        // A script that was copied from the history has savepoints with the name of ours, which they hide.
         let kind = kind(sql);
+        let names = self.open.iter().filter_map(|(name, ())| name.as_deref());
+        let namesakes = names.filter(|name| name.eq_ignore_ascii_case(OWN_TRANSACTION)).count();
+        if let Kind::Release { name } | Kind::RollbackTo { name } = &kind
+            && name.eq_ignore_ascii_case(OWN_TRANSACTION)
+            && namesakes == 0
+        {
+            return None;
+        }
+        let uncover = vec![END_OWN_TRANSACTION; namesakes];
+
         Some(match self.follow(&kind, &mut ()) {
             Transition::None => vec![sql],
-            Transition::Begins if kind == Kind::Begin => vec!["SAVEPOINT rq_script"],
-            Transition::Begins => vec!["SAVEPOINT rq_script", sql],
-            Transition::Commits => vec!["RELEASE rq_script"],
-            Transition::RollsBack => vec!["ROLLBACK TO rq_script", "RELEASE rq_script"],
+            Transition::Begins if kind == Kind::Begin => vec![BEGIN_OWN_TRANSACTION],
+            Transition::Begins => vec![BEGIN_OWN_TRANSACTION, sql],
+            Transition::Commits => [uncover, vec![END_OWN_TRANSACTION]].concat(),
+            Transition::RollsBack => {
+                [uncover, vec!["ROLLBACK TO rq_script", END_OWN_TRANSACTION]].concat()
+            }
             Transition::Misplaced => return None,
         })
     }

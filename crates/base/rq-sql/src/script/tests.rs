@@ -91,6 +91,10 @@ fn a_counter_joins_only_the_statements_that_have_set_it() {
     let optional = "INSERT OR IGNORE INTO log VALUES (1); SELECT last_insert_rowid()";
     check(&format!("{insert}; {optional}"), &[(0, 2)]);
     check(&format!("{insert}; VACUUM; {optional}"), &[(2, 3)]);
+    for create in ["TABLE t (a PRIMARY KEY) WITHOUT ROWID", "VIEW t AS SELECT 1"] {
+        let last = "REPLACE INTO T VALUES (1); SELECT last_insert_rowid()";
+        check(&format!("CREATE {create}; {insert}; {last}"), &[(1, 3)]);
+    }
     check(&format!("{insert}; CREATE TABLE t AS SELECT last_insert_rowid()"), &[(0, 1)]);
     check(
         &format!("{insert}; CREATE VIEW v AS SELECT last_insert_rowid(); SELECT 'changes()'"),
@@ -120,4 +124,17 @@ fn a_script_s_own_transactions_become_savepoints() {
          SAVEPOINT s|SAVEPOINT b|ROLLBACK TO s|RELEASE s"
     );
     assert_eq!(savepoints.enclose("COMMIT"), None);
+}
+
+#[test]
+fn a_script_s_savepoint_does_not_hide_that_of_its_transaction() {
+    let mut savepoints = Savepoints::default();
+    savepoints.enclose("BEGIN");
+    assert_eq!(savepoints.enclose("ROLLBACK TO rq_script"), None);
+
+    savepoints.enclose("SAVEPOINT RQ_script");
+    assert_eq!(
+        savepoints.enclose("ROLLBACK").unwrap(),
+        ["RELEASE rq_script", "ROLLBACK TO rq_script", "RELEASE rq_script"]
+    );
 }

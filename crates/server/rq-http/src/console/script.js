@@ -25,6 +25,9 @@ import { keywords } from "./statements.js";
 /** Makes the node look for orphans at the end of a transaction, instead of after each statement. */
 const DEFER_ORPHAN_CHECK = "PRAGMA defer_orphan_check = ON";
 
+/** Makes the node check deferred foreign keys wherever the script would commit on its own. */
+const CHECK_EACH_COMMIT = "PRAGMA check_each_commit = ON";
+
 /**
  * Runs a script.
  * @param {string[]} script
@@ -81,7 +84,9 @@ async function runBatches(script, review, isAtomic, send) {
 
     let found;
     try {
-      found = await sendBatch(script, batch, review, isAtomic, sendAfterSettings([]));
+      const hasOwnChoice = settings.some((setting) => /\bforeign_keys\b/i.test(setting));
+      const checks = batch.reason && hasOwnChoice ? [CHECK_EACH_COMMIT] : [];
+      found = await sendBatch(script, batch, review, isAtomic, sendAfterSettings(checks));
 
       // The missing parent may follow, so the rest of the script gets one chance as a whole.
       if (found.some((result) => lacksParent(review.pragma, result)) && batch.limit - batch.first > 1) {

@@ -43,13 +43,11 @@ pub(crate) async fn review(call: &mut HttpCall<'_>) -> Reply {
         Ok(statements) => statements,
         Err(refusal) => return refusal,
     };
-    let review = match begin(call, choice).await {
-        Ok(review) => review,
+    let texts: Vec<_> = statements.iter().map(|statement| statement.sql.as_str()).collect();
+    let mut survey = match begin(call, choice, &texts).await {
+        Ok(survey) => survey,
         Err(error) => return error::json_reply(call, &error),
     };
-
-    let texts: Vec<_> = statements.iter().map(|statement| statement.sql.as_str()).collect();
-    let mut survey = Survey::new(Some(review), Carryover::default(), 0);
     texts.iter().for_each(|sql| survey.add(sql));
 
     let body = match survey.finish() {
@@ -137,20 +135,31 @@ fn replacements(texts: &[&str], batches: &[Batch]) -> BTreeMap<usize, String> {
     replacements
 }
 
-async fn begin(call: &HttpCall<'_>, choice: Option<bool>) -> Result<Review, Error> {
-    let node = call.service.node()?;
-    let request =
-        Request::query(vec![Statement::new(Schema::QUERY)], Level::Weak, call.rights.clone());
-    let (results, _) = node.run(request, &call.route()).await?.collect().await?;
+/// Reads what a survey of these statements must know about the schema.
+async fn begin(call: &HttpCall<'_>, choice: Option<bool>, texts: &[&str]) -> Result<Survey, Error> {
+    let definitions = read_schema(call, Schema::QUERY).await?;
+    let schema = Schema::of(definitions.iter().map(String::as_str));
+    let review = Review::new(schema, call.service.node()?.enforces_foreign_keys(), choice);
+
+    let mut carryover = Carryover::default();
+    if texts.iter().any(|sql| Carryover::needs_tables_without_rowid(sql)) {
+        carryover
+            .add_tables_without_rowid(read_schema(call, Carryover::WITHOUT_ROWID_QUERY).await?);
+    }
+    Ok(Survey::new(Some(review), carryover, 0))
+}
+
+/// Returns the texts of a query about the schema.
+async fn read_schema(call: &HttpCall<'_>, query: &str) -> Result<Vec<String>, Error> {
+    let request = Request::query(vec![Statement::new(query)], Level::Weak, call.rights.clone());
+    let (results, _) = call.service.node()?.run(request, &call.route()).await?.collect().await?;
     let rows = match results.first().map(|result| &result.outcome) {
         Some(Outcome::Rows(table)) => &table.rows,
         _ => return Err(Error::internal("cannot read the schema, so nothing was run")),
     };
-    let definitions = rows.iter().flatten().filter_map(|value| match value {
-        Value::Text(text) => Some(String::from_utf8_lossy(text)),
+    let texts = rows.iter().flatten().filter_map(|value| match value {
+        Value::Text(text) => Some(String::from_utf8_lossy(text).into_owned()),
         _ => None,
     });
-    let definitions: Vec<_> = definitions.collect();
-    let schema = Schema::of(definitions.iter().map(AsRef::as_ref));
-    Ok(Review::new(schema, node.enforces_foreign_keys(), choice))
+    Ok(texts.collect())
 }

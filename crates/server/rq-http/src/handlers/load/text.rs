@@ -10,7 +10,8 @@ use rq_sql::{
         RECOVER_PREAMBLE, created_table, creates_internal_table, deletes_counters, has_keyword,
         inserted_table, inserts_unused_statistics, name_after, storage_setting,
     },
-    foreign_keys::{DEFER_ORPHAN_CHECK, without_enforcement},
+    foreign_keys::{CHECK_EACH_COMMIT, DEFER_ORPHAN_CHECK, without_enforcement},
+    script::{BEGIN_OWN_TRANSACTION, END_OWN_TRANSACTION},
     split::{has_several, statements},
     sqlite_messages::{is_missing_parent, is_orphan_report},
     token::tokens,
@@ -55,8 +56,8 @@ fn deletes_counters_early(text: &str) -> bool {
     has_deleted && has_table
 }
 
-/// Turns a script into one transaction, by blanking its own BEGIN and COMMIT and its storage settings. `None` if it
-/// holds a statement that cannot run in one.
+/// Turns a script into one transaction, by replacing its own BEGIN and COMMIT and its storage settings. All statements
+/// keep their lines. `None` if it holds a statement that cannot run in one.
 ///
 /// # Errors
 /// The script ends with a ROLLBACK, or is incomplete.
@@ -64,36 +65,21 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
     if text.starts_with(RECOVER_PREAMBLE) {
         return Ok(None);
     }
-    // Blanks keep all positions unchanged.
     let mut whole = String::with_capacity(text.len());
     let mut is_open = false;
     let mut needs_copy = deletes_counters_early(text);
     let mut last = Kind::Empty;
     let (mut savepoints, mut virtual_tables) = (Vec::new(), HashSet::new());
     let (mut defers, mut has_unchecked_keys) = (false, false);
+    let own_start = text.len() - without_enforcement(text).len();
+    let mut checks_commits = false;
+
     for span in statements(text) {
         let kind = kind(span.text);
         let sets = |pragma: &str| matches!(&kind, Kind::Pragma { name, has_argument: true, .. } if name.eq_ignore_ascii_case(pragma));
         let is_in_transaction = is_open || !savepoints.is_empty();
         has_unchecked_keys |= defers && !is_in_transaction;
-        // `.schema` of sqlite3 lists the shadow tables after their virtual table, and rqlite's dump empties and fills
-        // them. A write may not name them.
-        let table =
-            name_after(span.text, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]).or_else(|| {
-                let written = || {
-                    name_after(span.text, &["DELETE", "FROM"]).or_else(|| inserted_table(span.text))
-                };
-                (!virtual_tables.is_empty())
-                    .then(written)
-                    .flatten()
-                    .filter(|name| has_shadow_suffix(name))
-            });
-        let owner = table.as_deref().and_then(|name| name.rsplit_once('_'));
-        needs_copy |= owner.is_some_and(|(owner, _)| virtual_tables.contains(owner));
-        virtual_tables.extend(
-            name_after(span.text, &["CREATE", "VIRTUAL", "TABLE", "IF", "NOT", "EXISTS"])
-                .or_else(|| name_after(span.text, &["CREATE", "VIRTUAL", "TABLE"])),
-        );
+        needs_copy |= names_shadow_table(span.text, &mut virtual_tables);
         needs_copy |= creates_internal_table(span.text) || inserts_unused_statistics(span.text);
         let is_blank = match kind {
             Kind::Begin if !is_in_transaction => true,
@@ -114,20 +100,29 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         };
         defers |= sets("defer_foreign_keys");
         track_savepoints(&mut savepoints, &kind);
-        match kind {
-            Kind::Begin => is_open = true,
-            Kind::Commit | Kind::Rollback => is_open = false,
-            _ => {}
+
+        // A script that turns enforcement on can fail at its own commits, so the node must know where they are.
+        if sets("foreign_keys") && !is_blank && span.start >= own_start && !is_off(span.text) {
+            checks_commits = true;
+            whole.extend([CHECK_EACH_COMMIT, ";"]);
         }
         if is_blank {
             whole.extend(span.text.bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }));
         } else {
             whole.push_str(span.text);
         }
+        match kind {
+            Kind::Begin if checks_commits => whole.extend([BEGIN_OWN_TRANSACTION, ";"]),
+            Kind::Commit if checks_commits => whole.extend([END_OWN_TRANSACTION, ";"]),
+            _ => {}
+        }
+
+        is_open = kind == Kind::Begin || is_open && !matches!(kind, Kind::Commit | Kind::Rollback);
         if !span.is_empty {
             last = kind;
         }
     }
+
     match last {
         Kind::Rollback => Err(
             "the script ends with ROLLBACK, so it would have no effect: sqlite3 ends a dump that way if the database is corrupt",
@@ -135,6 +130,26 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         _ if is_open => Err("the script ends inside a transaction: its COMMIT is missing"),
         _ => Ok((!needs_copy && savepoints.is_empty()).then_some(whole)),
     }
+}
+
+/// Whether a statement creates or writes a shadow table of one of the script's virtual tables, and adds any that it
+/// creates to those. A write may not name such a table, but `.schema` of sqlite3 lists them after their virtual table,
+/// and rqlite's dump empties and fills them.
+fn names_shadow_table(sql: &str, virtual_tables: &mut HashSet<String>) -> bool {
+    virtual_tables.extend(
+        name_after(sql, &["CREATE", "VIRTUAL", "TABLE", "IF", "NOT", "EXISTS"])
+            .or_else(|| name_after(sql, &["CREATE", "VIRTUAL", "TABLE"])),
+    );
+    if virtual_tables.is_empty() {
+        return false;
+    }
+
+    let table = name_after(sql, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]).or_else(|| {
+        let written = name_after(sql, &["DELETE", "FROM"]).or_else(|| inserted_table(sql));
+        written.filter(|name| has_shadow_suffix(name))
+    });
+    let owner = table.as_deref().and_then(|name| name.rsplit_once('_'));
+    owner.is_some_and(|(owner, _)| virtual_tables.contains(owner))
 }
 
 /// Whether a name ends like that of a table in which a full-text index or an R*Tree stores its rows.
@@ -219,8 +234,9 @@ pub(super) fn add_error_position(result: &mut TimedOutcome, text: &str) {
     let statement = statements(rest).find(|span| !span.is_empty);
     let (skipped, statement) = statement.map_or(("", ""), |span| (&rest[..span.start], span.text));
     let line = line + skipped.bytes().filter(|byte| *byte == b'\n').count();
+    let statement = statement.replace(END_OWN_TRANSACTION, "COMMIT");
     let message = std::mem::take(&mut error.message);
-    error.message = ScriptError::in_statement(line, statement, message).to_string();
+    error.message = ScriptError::in_statement(line, &statement, message).to_string();
 }
 
 /// The other database that a script was written for, if one of its first lines names it, and the number of that line.
