@@ -8,6 +8,7 @@
 //! - [`Location`], [`cloud`], [`store_timeout`]: the path or URL of a file, a backup or an archive, and access to it;
 //! - [`survey`], [`replication`], [`rqlite`]: the state of the cluster, which `rq-health` judges;
 //! - [`foreign_keys`]: reading the schema for the review of a write, and explaining its errors;
+//! - [`batch_size`]: the size of each write of a long job;
 //! - [`cron`], [`blocking`]: running a command as a scheduled job, and its blocking work in a thread;
 //! - [`files`], [`unit_file`]: writing configuration files and systemd units.
 
@@ -23,6 +24,7 @@ pub mod replication;
 pub mod rqlite;
 pub mod survey;
 
+pub mod batch_size;
 pub mod blocking;
 pub mod cron;
 

@@ -17,6 +17,8 @@ pub struct Received {
     pub error: Option<String>,
     /// How long the server worked, if requested.
     pub elapsed: Option<Duration>,
+    /// How long the statements ran, if requested. Unlike `elapsed`, this excludes the waits.
+    pub run_time: Option<Duration>,
     /// The number of a queued write.
     pub sequence_number: Option<i64>,
     /// The index of the log entry, if requested.
@@ -177,10 +179,10 @@ mod tests {
         };
         results.columns(&["b", "a", "b", "0", "z", "y", "x"].map(declared));
         results.row(&values).expect("a row");
-        results.end(End::Rows, Duration::ZERO);
+        results.end(End::Rows, Duration::from_millis(250));
         results.end(
             End::Done { last_insert_id: Some(i64::MAX), rows_affected: Some(2) },
-            Duration::ZERO,
+            Duration::from_millis(500),
         );
         results.end(End::Empty, Duration::ZERO);
         let envelope = Envelope {
@@ -211,6 +213,7 @@ mod tests {
             ],
             error: Some("e".to_owned()),
             elapsed: Some(Duration::from_millis(1500)),
+            run_time: Some(Duration::from_millis(750)),
             sequence_number: Some(1_700_000_000_000_000_001),
             raft_index: Some(7),
         };

@@ -47,6 +47,16 @@ impl<'de> Deserialize<'de> for StatementResult {
     }
 }
 
+/// The result of a statement, and its time.
+struct TimedResult(StatementResult, Option<Duration>);
+
+impl<'de> Deserialize<'de> for TimedResult {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (result, time) = ResultVisitor(None).deserialize(deserializer)?;
+        Ok(Self(result, time))
+    }
+}
+
 #[derive(serde::Deserialize)]
 #[serde(field_identifier, rename_all = "snake_case")]
 enum Key {
@@ -84,7 +94,12 @@ impl<'de> Visitor<'de> for BodyVisitor<'_> {
                         Some(stream) => {
                             map.next_value_seed(StreamedResults(*stream)).map(|()| Vec::new())?
                         }
-                        None => map.next_value()?,
+                        None => {
+                            let timed: Vec<TimedResult> = map.next_value()?;
+                            let times = timed.iter().filter_map(|TimedResult(_, time)| *time);
+                            body.run_time = times.reduce(Duration::saturating_add);
+                            timed.into_iter().map(|TimedResult(result, _)| result).collect()
+                        }
                     });
                 }
                 Key::Error => body.error = map.next_value()?,
@@ -169,7 +184,7 @@ impl<'de> Visitor<'de> for ResultVisitor<'_> {
                 (Key::RowsAffected, _) => rows_affected = map.next_value()?,
                 (Key::Error, _) => error = map.next_value()?,
                 (Key::Code, _) => code = map.next_value()?,
-                (Key::Time, Some(_)) => elapsed = duration(map.next_value()?),
+                (Key::Time, _) => elapsed = duration(map.next_value()?),
                 _ => drop(map.next_value::<IgnoredAny>()?),
             }
         }

@@ -10,7 +10,10 @@ use std::{
 };
 
 use rq_api::params::Level;
-use rq_command::Context;
+use rq_command::{
+    Context,
+    batch_size::{BatchCost, BatchSize, DEFAULT_BATCH_TIME},
+};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::stopped,
@@ -28,7 +31,7 @@ use super::{
 use crate::cli::Batch;
 use crate::commands::paced::{
     connection::{Connection, RequestError, integer},
-    pace::{BatchCost, BatchSize, DEFAULT_BATCH_TIME, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
+    pace::{DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
 };
 
 const DEFAULT_ROWS_MAX: u32 = 20_000;

@@ -216,12 +216,12 @@ impl Connection {
         let mut response =
             self.client.begin(paths::EXECUTE, Effect::Write, &statements, &params).await?;
         let body = response.bytes().await?;
-        let run_time = last_statement_time(&body).unwrap_or_else(|| began.elapsed());
         let received = Received::decode(&body)
             .map_err(|error| response.lost(format!("invalid response: {error}")))?;
         if let Some(message) = received.error {
             return Err(response.failure(message).into());
         }
+        let run_time = received.run_time.unwrap_or_else(|| began.elapsed());
         let index = received.raft_index.unwrap_or_default();
         let id =
             response.headers().get(headers::WRITE).and_then(|id| id.to_str().ok()?.parse().ok());
@@ -249,13 +249,6 @@ impl Connection {
         }
         Ok(received.results.into_iter().skip(self.settings().len()).collect())
     }
-}
-
-/// The time of the last statement in a response. That of the whole response includes the waits.
-fn last_statement_time(body: &[u8]) -> Option<Duration> {
-    let response: serde_json::Value = serde_json::from_slice(body).ok()?;
-    let seconds = response["results"].as_array()?.last()?["time"].as_f64()?;
-    Duration::try_from_secs_f64(seconds).ok()
 }
 
 /// The only value of a result.

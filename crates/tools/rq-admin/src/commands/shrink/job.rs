@@ -13,6 +13,7 @@ use rq_api::{
 };
 use rq_client::{Client, Effect, Error, Request};
 use rq_command::{Context, survey::wait_for_long_write};
+use rq_command::batch_size::{BatchCost, BatchSize};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::stopped,
@@ -26,7 +27,7 @@ use crate::{
     cli::Shrink,
     commands::paced::{
         connection::{Connection, unexpected_response},
-        pace::{BatchCost, BatchSize, DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
+        pace::{DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
     },
 };
 
