@@ -72,6 +72,11 @@ pub(crate) fn refused_writes() -> u64 {
     REFUSED_WRITES.get()
 }
 
+/// Whether this thread is adding a page to a statement journal that the budget of disk space counts.
+pub(super) fn writes_counted_journal() -> bool {
+    rq_writes_counted_journal() != 0
+}
+
 /// Counts a write that found no space; for file systems that simulate one.
 pub(crate) fn record_refused_write() {
     REFUSED_WRITES.set(REFUSED_WRITES.get() + 1);
@@ -155,7 +160,7 @@ fn beyond_allowance(file: c_int, count: usize) -> bool {
     let left = TEMPORARY_LEFT.get();
     if left == u64::MAX
         || place(file).is_none_or(|(word, bit)| word.load(Ordering::Relaxed) & bit == 0)
-        || rq_writes_counted_journal() != 0
+        || writes_counted_journal()
     {
         return false;
     }

@@ -5,7 +5,8 @@
 //!
 //! - **time**: on the writer "now" is the clock of the entry being applied ([`EntryContext`]);
 //! - **temporary files** are created in the database's own scratch directory, not where the process' environment says
-//!   (the environment cannot be changed safely once there are threads);
+//!   (the environment cannot be changed safely once there are threads), and the end of the writer's statement
+//!   [`journal`] stays in memory;
 //! - **faults**: with a [`FaultDisk`] every operation asks it first.
 //!
 //! A file system must outlive the connections that use it; [`VfsConnection`](crate::connection::VfsConnection) ensures this. Never
@@ -16,6 +17,7 @@
 pub(crate) mod disk_full;
 #[cfg(feature = "testing")]
 pub(crate) mod faults;
+mod journal;
 #[cfg(target_os = "linux")]
 pub(crate) mod mapped_index;
 pub(crate) mod outside;
@@ -203,6 +205,29 @@ unsafe extern "C" fn open(
         // SAFETY: SQLite's own arguments are passed through.
         return unsafe { open_named(this, name, file, flags, out_flags) };
     }
+    // Unless the budget of disk space counts the journal, each write to its file counts, and so decides results.
+    if flags & ffi::SQLITE_OPEN_SUBJOURNAL != 0 && disk_full::writes_counted_journal() {
+        // SAFETY: SQLite's own arguments are passed through, and `inner` has the size of a file.
+        let open_inner = |inner| unsafe { open_temporary(this, inner, flags, out_flags) };
+        // SAFETY: `file` comes from SQLite.
+        return unsafe {
+            journal::open(file, this.base.szOsFile.unsigned_abs() as usize, open_inner)
+        };
+    }
+    // SAFETY: SQLite's own arguments are passed through.
+    unsafe { open_temporary(this, file, flags, out_flags) }
+}
+
+/// Opens a file in the scratch directory.
+///
+/// # Safety
+/// The arguments are those of `xOpen`.
+unsafe fn open_temporary(
+    this: &Instance,
+    file: *mut ffi::sqlite3_file,
+    flags: c_int,
+    out_flags: *mut c_int,
+) -> c_int {
     let mut code = ffi::SQLITE_CANTOPEN;
     for _ in 0..TEMPORARY_ATTEMPTS {
         let slot = this.next_temporary.fetch_add(1, Ordering::Relaxed) % TEMPORARY_NAMES;
