@@ -123,9 +123,9 @@ pub struct Rows {
         requires = "table"
     )]
     pub skip_rows: u64,
-    /// Number of rows per request
-    #[arg(long, value_name = "ROWS", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000), requires = "table")]
-    pub batch: u32,
+    /// Number of rows per request [default: 1000, or as many as the node inserts in 50 ms]
+    #[arg(long, value_name = "ROWS", value_parser = clap::value_parser!(u32).range(1..=100_000), requires = "table")]
+    pub batch: Option<u32>,
 }
 
 /// The type that `--type` gives to a column.

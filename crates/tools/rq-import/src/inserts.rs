@@ -1,11 +1,16 @@
 //! Builds the INSERT statements for rows.
 //!
-//! Consecutive rows with the same columns share a [`Template`], so their SQL is built once, and one statement can insert
-//! many of them. All values are parameters, so the node compiles such a statement once too.
+//! Rows with the same columns share a [`Template`], so their SQL is built once, and one statement can insert many
+//! consecutive ones. All values are parameters, so the node compiles such a statement once too.
 
-use std::{mem, sync::Arc};
+use std::{
+    collections::HashMap,
+    mem,
+    sync::{Arc, OnceLock},
+};
 
 use rq_client::{Parameter, Statement, Value};
+use rq_rows::Format;
 use rq_sql::quote_identifier;
 
 use crate::{check::Checked, job::Job};
@@ -16,13 +21,27 @@ const GROUP_ROWS_MAX: usize = 128;
 /// The length of the longest SQL text that a node keeps compiled.
 const CACHED_BYTES_MAX: usize = 16 << 10;
 
-/// The SQL for rows of one shape.
-#[derive(Debug, Default)]
-pub(crate) struct Template {
+/// The most templates that are kept.
+const TEMPLATES_MAX: usize = 1024;
+
+/// A row of JSON gets at most this many NULLs for its missing keys. More cost as much as a statement of its own.
+const FILLED_COLUMNS_MAX: usize = 64;
+
+/// What decides the SQL for a row.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Shape {
     /// The columns that get a value, each with the type to which its parameter is cast.
     columns: Vec<(usize, Option<&'static str>)>,
     /// Whether a row is inserted only if the table has no equal one.
     needs_search: bool,
+}
+
+/// The SQL for rows of one shape.
+#[derive(Debug, Default)]
+pub(crate) struct Template {
+    shape: Shape,
+    /// Whether one row of a statement could hide that another violates a foreign key. Set by the review of the SQL.
+    pub(crate) may_hide_violation: OnceLock<bool>,
     /// The SQL before the rows, for one row, and after the rows.
     head: String,
     row: String,
@@ -32,26 +51,25 @@ pub(crate) struct Template {
 }
 
 impl Template {
-    fn new(job: &Job, checked: &Checked, cells: &[(usize, Value)]) -> Self {
+    fn new(job: &Job, checked: &Checked, shape: Shape, cells: &[(usize, Value)]) -> Self {
         let Checked { table, keys, .. } = checked;
         let name = quote_identifier(&table.name);
         if cells.is_empty() {
             let head = format!("INSERT INTO {name} DEFAULT VALUES");
-            return Self { head, rows_max: 1, ..Self::default() };
+            return Self { shape, head, rows_max: 1, ..Self::default() };
         }
 
-        let columns: Vec<_> = cells.iter().map(|(column, value)| (*column, cast(value))).collect();
         let expressions = |mark: fn(usize) -> String| -> Vec<(&str, String)> {
             let expression = |((column, cast), number): (&(usize, Option<&str>), usize)| {
                 let mark = mark(number);
                 let sql = cast.map(|type_name| format!("CAST({mark} AS {type_name})"));
                 (table.columns[*column].name.as_str(), sql.unwrap_or(mark))
             };
-            columns.iter().zip(1..).map(expression).collect()
+            shape.columns.iter().zip(1..).map(expression).collect()
         };
 
         // A subquery refers to the parameters by number. It must also see the previous row, so its row goes alone.
-        let needs_search = keys.admits_twice(table, cells);
+        let needs_search = shape.needs_search;
         let mut values = expressions(|_| "?".to_owned());
         let safe_id = keys.safe_id(table, &checked.after_gaps);
         let has_subquery =
@@ -82,15 +100,7 @@ impl Template {
         let room = CACHED_BYTES_MAX.checked_sub(head.len() + row.len() + tail.len());
         let fitting = 1 + room.unwrap_or(CACHED_BYTES_MAX) / (row.len() + 1);
         let rows_max = if has_subquery { 1 } else { fitting.min(GROUP_ROWS_MAX) };
-        Self { columns, needs_search, head, row, tail, rows_max }
-    }
-
-    /// Whether this is the template for these cells.
-    fn fits(&self, checked: &Checked, cells: &[(usize, Value)]) -> bool {
-        let columns = cells.iter().map(|(column, value)| (*column, cast(value)));
-        columns.eq(self.columns.iter().copied())
-            && (cells.is_empty()
-                || self.needs_search == checked.keys.admits_twice(&checked.table, cells))
+        Self { shape, may_hide_violation: OnceLock::new(), head, row, tail, rows_max }
     }
 
     /// The length of the SQL for one row.
@@ -109,8 +119,12 @@ impl Template {
 pub(crate) struct Builder<'a> {
     job: &'a Job,
     checked: &'a Checked,
-    /// The template of the last row.
+    /// The columns for which a missing key of JSON means the same as NULL, in order.
+    nullable: Vec<usize>,
+    /// The shape and the template of the last row.
+    shape: Shape,
     template: Option<Arc<Template>>,
+    templates: HashMap<Shape, Arc<Template>>,
     runs: Vec<Run>,
     parameters: Vec<Parameter>,
 }
@@ -120,7 +134,23 @@ type Run = (Arc<Template>, usize);
 
 impl<'a> Builder<'a> {
     pub(crate) fn new(job: &'a Job, checked: &'a Checked) -> Self {
-        Self { job, checked, template: None, runs: Vec::new(), parameters: Vec::new() }
+        // With `--existing`, a NULL would overwrite a value, or make a row differ from an existing one.
+        let mut nullable = Vec::new();
+        if job.form.format == Format::Ndjson && job.rows.existing.is_none() {
+            let table = &checked.table;
+            let imported = (0..table.columns.len()).filter(|it| table.columns[*it].is_imported);
+            nullable.extend(imported.filter(|column| !table.with_defaults.contains(column)));
+        }
+        Self {
+            job,
+            checked,
+            nullable,
+            shape: Shape::default(),
+            template: None,
+            templates: HashMap::new(),
+            runs: Vec::new(),
+            parameters: Vec::new(),
+        }
     }
 
     /// Adds a row, and returns its template.
@@ -134,19 +164,57 @@ impl<'a> Builder<'a> {
             *value = column.value(mem::take(value), checked.mark, job.rows.mixed)?;
         }
 
-        self.template.take_if(|template| !template.fits(checked, &cells));
-        let template =
-            self.template.get_or_insert_with(|| Arc::new(Template::new(job, checked, &cells)));
+        if job.form.format == Format::Ndjson {
+            self.normalize(&mut cells);
+        }
+        let template = self.template_for(&cells);
         match self.runs.last_mut() {
-            Some((last, rows)) if Arc::ptr_eq(last, template) => *rows += 1,
-            _ => self.runs.push((Arc::clone(template), 1)),
+            Some((last, rows)) if Arc::ptr_eq(last, &template) => *rows += 1,
+            _ => self.runs.push((Arc::clone(&template), 1)),
         }
 
-        for ((_, value), (_, cast)) in cells.into_iter().zip(&template.columns) {
+        for ((_, value), (_, cast)) in cells.into_iter().zip(&template.shape.columns) {
             let value = if cast.is_some() { disguised(value) } else { value };
             self.parameters.push(Parameter { name: None, value });
         }
-        Ok(template)
+        Ok(self.template.insert(template))
+    }
+
+    /// Gives objects the same shape if they differ only in the order of their keys, or in keys that may as well be null.
+    fn normalize(&self, cells: &mut Vec<(usize, Value)>) {
+        cells.sort_unstable_by_key(|(column, _)| *column);
+        let given = cells.len();
+        if self.nullable.len() > given + FILLED_COLUMNS_MAX {
+            return;
+        }
+
+        for column in &self.nullable {
+            if cells[..given].binary_search_by_key(column, |(column, _)| *column).is_err() {
+                cells.push((*column, Value::Null));
+            }
+        }
+        cells.sort_by_key(|(column, _)| *column);
+    }
+
+    /// Finds or builds the template for a row.
+    fn template_for(&mut self, cells: &[(usize, Value)]) -> Arc<Template> {
+        let Self { job, checked, shape, templates, .. } = self;
+        shape.columns.clear();
+        shape.columns.extend(cells.iter().map(|(column, value)| (*column, cast(value))));
+        shape.needs_search = !cells.is_empty() && checked.keys.admits_twice(&checked.table, cells);
+        if let Some(template) = self.template.take_if(|last| last.shape == *shape) {
+            return template;
+        }
+        if let Some(template) = templates.get(shape) {
+            return Arc::clone(template);
+        }
+
+        if templates.len() == TEMPLATES_MAX {
+            templates.clear();
+        }
+        let template = Arc::new(Template::new(job, checked, shape.clone(), cells));
+        templates.insert(shape.clone(), Arc::clone(&template));
+        template
     }
 
     /// Removes the collected rows, and returns as few statements for them as possible.
@@ -174,7 +242,7 @@ impl Inserts {
             while left > 0 {
                 // Powers of two keep the number of different texts small.
                 let rows = 1 << left.min(template.rows_max).min(rows_max).ilog2();
-                let count = rows * template.columns.len();
+                let count = rows * template.shape.columns.len();
                 let mut own = Vec::with_capacity(count);
                 own.extend(parameters.by_ref().take(count));
                 inserts.statements.push(Statement { sql: template.sql(rows), parameters: own });

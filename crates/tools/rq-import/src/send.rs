@@ -1,14 +1,15 @@
 //! Inserts the rows of a file in batches of bounded size, and tracks which were applied.
 //!
 //! A batch is first sent as one transaction, with many rows in each statement. If that fails, it has changed nothing,
-//! and is sent again with one statement per row, so that each error names its line.
+//! and is sent again with one statement per row, so that each error names its line. As many batches share that first
+//! attempt as the node inserts in a short time, because each commit writes every changed page of every index.
 
+mod batches;
 mod references;
 
 use std::{
     mem,
     pin::{Pin, pin},
-    thread,
     time::{Duration, Instant},
 };
 
@@ -18,31 +19,23 @@ use rq_api::{
     results::{Received, StatementResult},
 };
 use rq_client::{Client, Statement};
-use rq_command::foreign_keys::{advice, explain};
-use rq_rows::FileError;
+use rq_command::{
+    batch_size::{BatchCost, BatchSize, DEFAULT_BATCH_TIME},
+    foreign_keys::{advice, explain},
+};
 use rq_sql::foreign_keys::Review;
 use rq_terminal::{
     failure::{Exit, Failure, of_code},
     results::first_rows,
     terminal,
 };
-use tokio::{
-    sync::mpsc,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
-use crate::{
-    check::Checked,
-    inserts::{Builder, Inserts},
-    job::Job,
-    rejects::Rejects,
-    spool::Input,
-    table::Table,
-    walk::{Record, Walk},
-};
+use self::batches::{Batch, DEFAULT_ROWS, LaterBatches, PendingRow};
+use crate::{check::Checked, job::Job, rejects::Rejects, spool::Input, table::Table};
 
-/// The maximum size of a batch, unless a single row is larger.
-const BATCH_BYTES_MAX: usize = 2 << 20;
+/// The most rows in a request, without `--batch`.
+const REQUEST_ROWS_MAX: u32 = 20_000;
 
 /// How long to retry while the cluster is unavailable.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -59,43 +52,12 @@ const REPORTED_REJECTS_MAX: u64 = 10;
 /// A future that completes when the load must stop early.
 pub(crate) type Stop<'a> = Pin<&'a mut dyn Future<Output = Failure>>;
 
-/// The batches that were not sent yet.
-type LaterBatches = mpsc::Receiver<Result<Batch, FileError>>;
-
-/// The rows of one request.
-#[derive(Default)]
-struct Batch {
-    rows: Vec<PendingRow>,
-    /// The statements that insert the rows, except those already rejected.
-    inserts: Inserts,
-    bytes: usize,
-}
-
-impl Batch {
-    /// The first and the last line.
-    fn lines(&self) -> (usize, usize) {
-        self.rows
-            .first()
-            .zip(self.rows.last())
-            .map_or((0, 0), |(first, last)| (first.line, last.line))
-    }
-}
-
 /// What became of the rows that were sent.
 enum BatchResult {
     /// None has failed, and this many have changed nothing.
     Together { skipped: u64 },
     /// The result for each row.
     Singly(Vec<StatementResult>),
-}
-
-/// A row in a batch.
-struct PendingRow {
-    line: usize,
-    /// Its original text in the file.
-    text: String,
-    /// Why it cannot be inserted, if that is known.
-    refusal: Option<String>,
 }
 
 /// Creates the table.
@@ -119,6 +81,8 @@ pub(crate) struct Sender<'a> {
     self_referencing: Option<String>,
     /// Whether the server has rejected a row of the last batch.
     expects_failure: bool,
+    /// How many rows may share a request; `None` if each batch has its own.
+    size: Option<BatchSize>,
     /// The header line for the rejects file.
     header: String,
     /// How many of the file's rows are in the table so far.
@@ -140,8 +104,12 @@ impl<'a> Sender<'a> {
         client: &'a Client,
         job: &'a Job,
         rejects: Option<Rejects>,
-        review: Review,
+        mut review: Review,
     ) -> Self {
+        review.begin_request();
+        review.rule_out_dump();
+        let mut size = BatchSize::new(REQUEST_ROWS_MAX, DEFAULT_BATCH_TIME);
+        size.rows = DEFAULT_ROWS;
         Self {
             client,
             job,
@@ -150,6 +118,7 @@ impl<'a> Sender<'a> {
             pragma: None,
             self_referencing: None,
             expects_failure: false,
+            size: job.rows.batch.is_none().then_some(size),
             header: String::new(),
             done: 0,
             skipped: 0,
@@ -167,15 +136,13 @@ impl<'a> Sender<'a> {
         checked: Checked,
         mut stop: Stop<'_>,
     ) -> Result<(), Failure> {
-        let (sender, mut batches) = mpsc::channel(1);
         self.header.clone_from(&checked.header);
         let name = &checked.table.name;
         self.self_referencing = self.review.enforces_self_reference(name).then(|| name.clone());
-        let job = self.job.clone();
-        thread::spawn(move || read(&job, &file, &checked, &sender));
+        let mut batches = LaterBatches::read(self.job.clone(), file, checked);
         while self.ending.is_none() {
             let batch = tokio::select! {
-                batch = batches.recv() => batch,
+                batch = batches.next() => batch,
                 failure = &mut stop => return Err(self.ended(failure.exit, "stopped")),
             };
             match batch {
@@ -201,6 +168,9 @@ impl<'a> Sender<'a> {
         later: &mut LaterBatches,
         stop: &mut Stop<'_>,
     ) -> Result<BatchResult, Failure> {
+        if let Some(skipped) = self.insert_with_later(batch, later, stop).await? {
+            return Ok(BatchResult::Together { skipped });
+        }
         if batch.inserts.is_grouped()
             && !self.expects_failure
             && !self.may_hide_violation(batch)
@@ -215,12 +185,40 @@ impl<'a> Sender<'a> {
         Ok(BatchResult::Singly(results))
     }
 
-    /// Whether the rows of a batch must be checked for their foreign keys one by one.
-    fn may_hide_violation(&self, batch: &Batch) -> bool {
-        // One statement stands for all that have its template.
-        let mut statements: Vec<_> = batch.inserts.statements.iter().map(|it| &it.sql).collect();
-        statements.dedup();
-        statements.into_iter().any(|sql| self.review.may_hide_violation(sql))
+    /// Sends a batch and the next ones as one transaction, and returns how many rows have changed nothing. Returns
+    /// `None` if the batch must be sent on its own.
+    async fn insert_with_later(
+        &mut self,
+        batch: &mut Batch,
+        later: &mut LaterBatches,
+        stop: &mut Stop<'_>,
+    ) -> Result<Option<u64>, Failure> {
+        let Some(size) = self.size else { return Ok(None) };
+        if self.expects_failure || self.may_hide_violation(batch) {
+            return Ok(None);
+        }
+        // However slow the rows are, they are not sent in smaller requests than a full batch.
+        let seams = later.fill(batch, size.rows.max(DEFAULT_ROWS) as usize).await;
+        if seams.is_empty() {
+            return Ok(None);
+        }
+
+        // Without `--rejects`, a row that is known to be rejected ends the load at its own batch.
+        let has_refusal = batch.rows.iter().any(|row| row.refusal.is_some());
+        if !(self.may_hide_violation(batch) || has_refusal && self.rejects.is_none()) {
+            match self.insert_together(batch, stop).await {
+                Ok(Some(skipped)) => return Ok(Some(skipped)),
+                Err(failure) if self.ending.is_some() || is_outage(failure.exit) => {
+                    return Err(failure);
+                }
+                Ok(None) | Err(_) => {}
+            }
+        }
+
+        // Nothing was changed. The cause may be a limit of the node, so later requests stay smaller.
+        later.take_back(batch, seams);
+        self.size.take_if(|size| !size.shrink() || size.rows < DEFAULT_ROWS);
+        Ok(None)
     }
 
     /// Sends a batch as one transaction. Returns how many rows have changed nothing, or `None` if it was rolled back.
@@ -262,10 +260,18 @@ impl<'a> Sender<'a> {
         statements.append(&mut batch.inserts.statements);
         let own = before.len()..statements.len();
         statements.extend_from_slice(after);
-        let params = Params { transaction: is_transaction, ..Params::default() };
+        let timings = self.size.is_some();
+        let params = Params { transaction: is_transaction, timings, ..Params::default() };
         let received = self.execute(&statements, &params, batch.lines(), stop).await;
         batch.inserts.statements.extend(statements.drain(own));
-        Ok(received?.results.into_iter().skip(before.len()).collect())
+
+        let Received { results, run_time, .. } = received?;
+        if let Some((size, run_time)) = self.size.as_mut().zip(run_time)
+            && !results.iter().any(is_error)
+        {
+            *size = size.after(BatchCost { rows: batch.rows.len() as u64, key_bytes: 0, run_time });
+        }
+        Ok(results.into_iter().skip(before.len()).collect())
     }
 
     /// Explains that the load has stopped without the outcome of a batch.
@@ -417,43 +423,9 @@ impl<'a> Sender<'a> {
     }
 }
 
-/// Reads rows and sends them to the channel in batches, with backpressure.
-fn read(
-    job: &Job,
-    file: &Input,
-    checked: &Checked,
-    batches: &mpsc::Sender<Result<Batch, FileError>>,
-) {
-    let walk = match Walk::begin(job, file, checked.table.clone(), "loading") {
-        Ok(walk) => walk,
-        Err(wrong) => return drop(batches.blocking_send(Err(wrong))),
-    };
-    let mut batch = Batch::default();
-    let mut builder = Builder::new(job, checked);
-    let skipped = usize::try_from(job.rows.skip_rows).unwrap_or(usize::MAX);
-    for record in walk.skip(skipped) {
-        let (line, text, refusal) = match record {
-            Ok(Record { line, text, cells, .. }) => (line, text, builder.add(cells).err()),
-            Err(FileError { line, text: Some(text), column, reason }) => {
-                let column = column.map_or_else(String::new, |column| format!("column {column}: "));
-                (line, text, Some(format!("{column}{reason}")))
-            }
-            Err(wrong) => return drop(batches.blocking_send(Err(wrong))),
-        };
-        batch.bytes += text.len();
-        batch.rows.push(PendingRow { line, text, refusal });
-        if batch.rows.len() >= job.rows.batch as usize || batch.bytes >= BATCH_BYTES_MAX {
-            batch.inserts = builder.take();
-            // The receiver has stopped and reports its own error.
-            if batches.blocking_send(Ok(mem::take(&mut batch))).is_err() {
-                return;
-            }
-        }
-    }
-    if !batch.rows.is_empty() {
-        batch.inserts = builder.take();
-        drop(batches.blocking_send(Ok(batch)));
-    }
+/// Whether a request has failed for a reason that a smaller one would not avoid.
+fn is_outage(exit: Exit) -> bool {
+    exit.is_signal() || matches!(exit, Exit::OutcomeUnknown | Exit::NotReady | Exit::Unreachable)
 }
 
 fn is_error(result: &StatementResult) -> bool {

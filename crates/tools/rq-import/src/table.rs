@@ -154,6 +154,8 @@ pub(crate) struct Table {
     positions: HashMap<String, usize>,
     /// The names of generated columns.
     pub(crate) computed: Vec<String>,
+    /// The positions of the columns that have a default.
+    pub(crate) with_defaults: Vec<usize>,
     /// Whether the table does not exist yet. Its columns are then taken from the file.
     pub(crate) is_new: bool,
     /// Whether it is a view. Its triggers insert the rows, which SQLite does not count.
@@ -390,8 +392,8 @@ impl Column {
 impl Table {
     /// The query for the columns of a table. Hidden and generated columns accept no values.
     pub(crate) fn query(name: &str) -> Statement {
-        let sql = "SELECT name, type, hidden FROM pragma_table_xinfo(?1) WHERE hidden <> 1 UNION ALL \
-                   SELECT NULL, NULL, NULL FROM sqlite_schema WHERE type = 'view' AND name = ?1 COLLATE NOCASE";
+        let sql = "SELECT name, type, hidden, dflt_value FROM pragma_table_xinfo(?1) WHERE hidden <> 1 UNION ALL \
+                   SELECT NULL, NULL, NULL, NULL FROM sqlite_schema WHERE type = 'view' AND name = ?1 COLLATE NOCASE";
         Statement::with(sql, [Value::text(name)])
     }
 
@@ -399,12 +401,16 @@ impl Table {
     pub(crate) fn new(name: &str, rows: Vec<Vec<Cell>>) -> Self {
         let (mut columns, mut computed) = (Vec::new(), Vec::new());
         let mut is_view = false;
+        let mut with_defaults = Vec::new();
         for row in rows {
-            match <[Cell; 3]>::try_from(row) {
-                Ok([Cell::Text(name), Cell::Text(type_name), Cell::Integer(0)]) => {
-                    columns.push(Column::new(name, type_name, Origin::Declared));
+            match row.as_slice() {
+                [Cell::Text(name), Cell::Text(type_name), Cell::Integer(0), default @ ..] => {
+                    if default != [Cell::Null] {
+                        with_defaults.push(columns.len());
+                    }
+                    columns.push(Column::new(name.clone(), type_name.clone(), Origin::Declared));
                 }
-                Ok([Cell::Text(name), ..]) => computed.push(name),
+                [Cell::Text(name), ..] => computed.push(name.clone()),
                 _ => is_view = true,
             }
         }
@@ -416,6 +422,7 @@ impl Table {
             is_view,
             columns,
             computed,
+            with_defaults,
             aliases: Vec::new(),
             types: Vec::new(),
             is_typed: false,

@@ -1,6 +1,6 @@
 //! Iterates over the rows of a file, and maps each value to a table column.
 
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
 use rq_client::Value;
 use rq_rows::{FileError, Format, Reader, Row, exact};
@@ -41,9 +41,8 @@ pub(crate) struct Walk {
     /// The table column for each position in a row, or `None` to skip that position. Absent for JSON, where each row
     /// names its columns.
     layout: Option<Vec<Option<usize>>>,
-    /// The keys of the previous JSON object, and the column for each.
-    last_names: Arc<[String]>,
-    last_columns: Vec<Option<usize>>,
+    /// The column for each key of a JSON object, by its [`Row::shape`].
+    named_layouts: HashMap<Option<usize>, Vec<Option<usize>>>,
     options: cli::Rows,
     /// Whether the file is an exact export, which has no accidental empty rows.
     is_exact: bool,
@@ -79,8 +78,7 @@ impl Walk {
             reader: Reader::new(content, job.form.clone()),
             table,
             layout: None,
-            last_names: Arc::default(),
-            last_columns: Vec::new(),
+            named_layouts: HashMap::new(),
             options: job.rows.clone(),
             is_exact: job.form.is_exact,
             is_spaced: false,
@@ -241,11 +239,11 @@ impl Walk {
         let wrong = |reason| FileError { line, column: None, reason, text: Some(row.text.clone()) };
 
         // A new alias can change the column of another key.
-        if !Arc::ptr_eq(names, &self.last_names) || !self.table.aliases.is_empty() {
-            self.last_columns = self.table.columns_for(names).map_err(wrong)?;
-            self.last_names = Arc::clone(names);
+        let is_known = row.shape.is_some() && self.named_layouts.contains_key(&row.shape);
+        if !is_known || !self.table.aliases.is_empty() {
+            self.named_layouts.insert(row.shape, self.table.columns_for(names).map_err(wrong)?);
         }
-        let columns = &self.last_columns;
+        let columns = &self.named_layouts[&row.shape];
 
         let mut rounded = Vec::new();
         for (position, number) in row.rounded {

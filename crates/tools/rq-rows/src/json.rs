@@ -1,6 +1,11 @@
 //! Reads one JSON object as a row: a line of NDJSON, or an element of a list.
 
-use std::{borrow::Cow, collections::HashSet, fmt, sync::Arc};
+use std::{
+    borrow::Cow,
+    collections::{HashMap, HashSet},
+    fmt,
+    sync::Arc,
+};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rq_sql::Value;
@@ -50,8 +55,52 @@ impl<'de: 'a, 'a> Deserialize<'de> for Object<'a> {
     }
 }
 
-/// Reads the names and values of a row from its text. `last_names` are those of the previous row, and get this row's.
-pub(crate) fn parse(row: &mut Row, last_names: &mut Arc<[String]>) -> Result<(), String> {
+/// The lists of names that the objects of a file have. Most files have only a few, so each is checked and copied once.
+#[derive(Debug, Default)]
+pub(crate) struct Shapes {
+    /// Each list has a number. Its key is the length and the text of each name.
+    known: HashMap<Vec<u8>, (usize, Arc<[String]>)>,
+    known_bytes: usize,
+    /// The key of the current row.
+    key: Vec<u8>,
+}
+
+impl Shapes {
+    /// The size of the keys beyond which no more lists are kept.
+    const KNOWN_BYTES_MAX: usize = 1 << 20;
+
+    /// Returns the list of these names, and its number if it is kept.
+    fn find<'a>(
+        &mut self,
+        names: impl Iterator<Item = &'a str> + Clone,
+    ) -> Result<(Option<usize>, Arc<[String]>), String> {
+        self.key.clear();
+        for name in names.clone() {
+            self.key.extend_from_slice(&name.len().to_le_bytes());
+            self.key.extend_from_slice(name.as_bytes());
+        }
+        if let Some((number, list)) = self.known.get(&self.key) {
+            return Ok((Some(*number), Arc::clone(list)));
+        }
+
+        let mut seen = HashSet::new();
+        if let Some(name) = names.clone().find(|name| !seen.insert(*name)) {
+            return Err(format!("{name:?} has two values"));
+        }
+        let list: Arc<[String]> = names.map(str::to_owned).collect();
+        if self.known_bytes + self.key.len() > Self::KNOWN_BYTES_MAX {
+            return Ok((None, list));
+        }
+
+        let number = self.known.len();
+        self.known_bytes += self.key.len();
+        self.known.insert(self.key.clone(), (number, Arc::clone(&list)));
+        Ok((Some(number), list))
+    }
+}
+
+/// Reads the names and values of a row from its text.
+pub(crate) fn parse(row: &mut Row, shapes: &mut Shapes) -> Result<(), String> {
     let line = row.text.as_str();
     let Object(pairs) = serde_json::from_str(line).map_err(|error| {
         let text = error.to_string();
@@ -70,16 +119,7 @@ pub(crate) fn parse(row: &mut Row, last_names: &mut Arc<[String]>) -> Result<(),
         format!("character {}: {reason}{advice}", error.column())
     })?;
 
-    // Most rows have the names of the previous one, which are known to be distinct.
-    let names = || pairs.iter().map(|(Name(name), _)| &**name);
-    if !names().eq(last_names.iter().map(String::as_str)) {
-        let mut seen = HashSet::with_capacity(pairs.len());
-        if let Some(name) = names().find(|name| !seen.insert(*name)) {
-            return Err(format!("{name:?} has two values"));
-        }
-        *last_names = names().map(str::to_owned).collect();
-    }
-
+    let (shape, names) = shapes.find(pairs.iter().map(|(Name(name), _)| &**name))?;
     let mut values = Vec::with_capacity(pairs.len());
     for (Name(name), raw) in pairs {
         let value = value(raw.get()).map_err(|reason| format!("{name:?}: {reason}"))?;
@@ -88,7 +128,8 @@ pub(crate) fn parse(row: &mut Row, last_names: &mut Arc<[String]>) -> Result<(),
         }
         values.push(value);
     }
-    row.names = Some(Arc::clone(last_names));
+    row.names = Some(names);
+    row.shape = shape;
     row.values = values;
     Ok(())
 }

@@ -41,8 +41,10 @@ pub const NOT_OBJECTS: &str = "this JSON seems to hold a table, but not as one o
 pub struct Row {
     /// The line it begins on, from 1.
     pub line: usize,
-    /// The names of its values, if it has its own. Consecutive rows with the same names share them.
+    /// The names of its values, if it has its own.
     pub names: Option<Arc<[String]>>,
+    /// A number that only rows with the same `names` have, unless the file has too many different ones.
+    pub shape: Option<usize>,
     /// Its values.
     pub values: Vec<Value>,
     /// The JSON numbers that have more digits than their `values`: the position and the text of each.

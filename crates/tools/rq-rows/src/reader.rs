@@ -1,9 +1,6 @@
 //! Reads the rows of a file in order.
 
-use std::{
-    io::{BufRead, ErrorKind, Read},
-    sync::Arc,
-};
+use std::io::{BufRead, ErrorKind, Read};
 
 use crate::{
     FileError, FileFormat, Format, Row, json,
@@ -31,8 +28,7 @@ pub struct Reader {
     form: FileFormat,
     lines: usize,
     list: List,
-    /// The names in the previous JSON object.
-    last_names: Arc<[String]>,
+    shapes: json::Shapes,
     keeps_empty_lines: bool,
     is_ended: bool,
 }
@@ -47,7 +43,7 @@ impl Reader {
             form,
             lines: 0,
             list,
-            last_names: Arc::default(),
+            shapes: json::Shapes::default(),
             keeps_empty_lines: false,
             is_ended: false,
         }
@@ -169,14 +165,21 @@ impl Reader {
                 ));
             }
 
-            let mut row = Row { line, names: None, values: Vec::new(), rounded: Vec::new(), text };
+            let mut row = Row {
+                line,
+                names: None,
+                shape: None,
+                values: Vec::new(),
+                rounded: Vec::new(),
+                text,
+            };
             let parsed = match self.form.format {
                 Format::Csv => {
                     separated::csv(&row.text, &self.form, line == 1).map(|it| row.values = it)
                 }
                 Format::Tsv => separated::tsv(&row.text, &self.form).map(|it| row.values = it),
                 Format::Ndjson => {
-                    json::parse(&mut row, &mut self.last_names).map_err(|reason| (None, reason))
+                    json::parse(&mut row, &mut self.shapes).map_err(|reason| (None, reason))
                 }
             };
             return match parsed {

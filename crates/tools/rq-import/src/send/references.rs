@@ -3,7 +3,7 @@
 //! A row may refer to a later row of the same file. So the keys of such a table are checked at the end of the batch, and
 //! a batch that fails is sent again together with the following ones. No orphan is ever committed.
 
-use std::{collections::BTreeMap, mem, sync::Arc};
+use std::{collections::BTreeMap, mem};
 
 use rq_api::{
     params::Params,
@@ -82,13 +82,23 @@ impl Sender<'_> {
         Ok(Vec::new())
     }
 
-    /// The PRAGMAs that must precede a batch.
-    pub(super) fn settings(&mut self, batch: &Batch) -> Result<Vec<Statement>, Failure> {
-        self.review.begin_request();
-        self.review.rule_out_dump();
-        for same in batch.inserts.groups.chunk_by(|a, b| Arc::ptr_eq(&a.0, &b.0)) {
-            self.review.add(&same[0].0.sql(1));
+    /// Reviews the templates of a batch, unless an earlier one had them. Returns whether its rows must be checked for
+    /// their foreign keys one by one.
+    pub(super) fn may_hide_violation(&mut self, batch: &Batch) -> bool {
+        let mut may_hide = false;
+        for (template, _) in &batch.inserts.groups {
+            may_hide |= *template.may_hide_violation.get_or_init(|| {
+                let sql = template.sql(1);
+                self.review.add(&sql);
+                self.review.may_hide_violation(&sql)
+            });
         }
+        may_hide
+    }
+
+    /// The PRAGMAs that must precede a batch. They also cover the templates of all earlier ones.
+    pub(super) fn settings(&mut self, batch: &Batch) -> Result<Vec<Statement>, Failure> {
+        self.may_hide_violation(batch);
         self.pragma = self.review.pragma().map_err(|undecided| {
             let Failure { exit, message } = refusal(&undecided);
             self.ended(exit, &message)
@@ -154,7 +164,7 @@ impl Sender<'_> {
         let count = batch.rows.len();
         let is_full = |batch: &Batch| batch.bytes + batch.rows.len() * ROW_BYTES > GROWN_BYTES_MAX;
         let was_full = is_full(batch);
-        while let Some(next) = later.recv().await {
+        while let Some(next) = later.next().await {
             if was_full {
                 let reason = format!(
                     "{}: {VIOLATION}: a row in lines {first} to {last} lacks its parent, and no more rows fit their \
@@ -163,14 +173,11 @@ impl Sender<'_> {
                 );
                 return Err(self.ended(Exit::Sql, &reason));
             }
-            let next = next.map_err(|wrong| {
+            let mut next = next.map_err(|wrong| {
                 self.ended(Exit::Invalid, &format!("{}:{wrong}", self.job.name))
             })?;
-            batch.rows.extend(next.rows);
-            let inserts = next.inserts.separated();
-            batch.inserts.statements.extend(inserts.statements);
-            batch.inserts.groups.extend(inserts.groups);
-            batch.bytes += next.bytes;
+            next.inserts = next.inserts.separated();
+            batch.append(next);
             if batch.rows.len() >= 2 * count || is_full(batch) {
                 break;
             }

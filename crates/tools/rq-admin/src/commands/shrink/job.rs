@@ -12,8 +12,8 @@ use rq_api::{
     shrink::{Phase, ShrinkRequest, ShrinkResponse},
 };
 use rq_client::{Client, Effect, Error, Request};
-use rq_command::{Context, survey::wait_for_long_write};
 use rq_command::batch_size::{BatchCost, BatchSize};
+use rq_command::{Context, survey::wait_for_long_write};
 use rq_terminal::{
     failure::{Exit, Failure},
     interruption::stopped,
