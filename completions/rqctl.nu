@@ -4860,7 +4860,7 @@ module completions {
     --existing: string@"nu-complete rqctl load existing" # What to do with a row whose primary key or unique value already exists [default: reject it]
     --rejects: path           # Write rejected rows to this file, with the reason, and insert the others
     --skip-rows: string       # Skip this many rows, to resume an interrupted load
-    --batch: string           # Number of rows per request
+    --batch: string           # Number of rows per request [default: 1000, or as many as the node inserts in 50 ms]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input

@@ -146,6 +146,9 @@ mod history;
 /// `rqctl batch`.
 mod batch;
 
+/// The requests and the writes that imports and migrations need.
+mod bulk_work;
+
 /// `rqctl diff`.
 mod diff;
 

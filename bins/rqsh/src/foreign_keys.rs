@@ -6,7 +6,7 @@ use rq_api::{params::Level, results::Cell};
 use rq_client::Statement;
 use rq_command::foreign_keys::{advice, begin_review, refusal, schema_version};
 use rq_sql::{
-    classify::{Kind, begins_with, kind, pragma_assignment},
+    classify::{Kind, begins_with, creates_temporary, kind, pragma_assignment},
     foreign_keys::{
         CHECK_EACH_COMMIT, DEFER_ORPHAN_CHECK, DISABLE, ENFORCE_EXCEPT_DROP, OrphanCheck, Review,
         TableRemoval,
@@ -89,6 +89,12 @@ impl Shell {
         statements: &[Statement],
         is_transaction: bool,
     ) -> Result<Vec<Statement>, Failure> {
+        self.session.foreign_keys.awaits_confirmation = false;
+        // A statement that only changes a setting does not need the session's settings sent before it.
+        if matches!(statements, [only] if sql::setting(&only.sql).is_some()) {
+            return Ok(Vec::new());
+        }
+
         let texts = texts_of(statements);
         let mut pragma = Ok(None);
         if let Some(review) = self.review_for(&texts)? {
@@ -101,6 +107,7 @@ impl Shell {
                 sql::changes_schema(text) && !(is_dump && begins_with(text, &["create"]))
             };
             self.session.foreign_keys.is_stale = texts.iter().any(is_uncertain);
+            self.session.foreign_keys.awaits_confirmation = true;
         }
 
         // A drop that is sent alone needs no exception: it runs without enforcement.
@@ -115,6 +122,20 @@ impl Shell {
             .chain(defers_check.then_some(DEFER_ORPHAN_CHECK))
             .chain(checks_commits.then_some(CHECK_EACH_COMMIT));
         Ok(pragmas.map(Statement::new).chain(self.session.pragmas.values().cloned()).collect())
+    }
+
+    /// Records whether all statements of the last request have succeeded. The review then knows the schema that they
+    /// have left, so a migration need not read it after each of them.
+    pub(crate) fn confirm_review(&mut self, statements: &[Statement], has_succeeded: bool) {
+        let state = &mut self.session.foreign_keys;
+        let was_reviewed = std::mem::take(&mut state.awaits_confirmation);
+
+        // The review cannot follow a schema that the user may not read, nor the end of a temporary table.
+        let is_exact =
+            state.version.is_some() && !statements.iter().any(|it| creates_temporary(&it.sql));
+        if was_reviewed && has_succeeded && is_exact {
+            state.is_stale = false;
+        }
     }
 
     /// Whether an enclosure is open whose script has turned enforcement on, so that its own commits can fail.

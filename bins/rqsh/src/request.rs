@@ -109,11 +109,7 @@ impl Shell {
         if self.invocation.is_interactive {
             self.follow_schema();
         }
-        // A statement that only changes a setting does not need the session's settings sent before it.
-        let settings = match call.statements {
-            [only] if sql::setting(&only.sql).is_some() => Vec::new(),
-            statements => self.settings_for(statements, call.params.transaction)?,
-        };
+        let settings = self.settings_for(call.statements, call.params.transaction)?;
         // Withhold the output: rows of a transaction that rolls back must not be shown.
         if call.params.transaction {
             self.target.hold();
@@ -160,6 +156,7 @@ impl Shell {
         self.session.last_index = response.tail.raft_index.or(self.session.last_index);
         take_pragma_results(&settings, &mut ended)
             .map_err(|failure| explain(self.session.foreign_keys.pragma, failure))?;
+        self.confirm_review(call.statements, !is_refused && ended.len() == call.statements.len());
         let output_failure = finished.err().or(unwritten(error));
         if let Some(failure) =
             output_failure.as_ref().filter(|_| ended.len() < call.statements.len())

@@ -54,6 +54,8 @@ pub(crate) struct ForeignKeys {
     pub(crate) checked_at: Option<Instant>,
     /// Whether the shell itself may have changed the schema since then.
     pub(crate) is_stale: bool,
+    /// Whether the review has followed the request that is being sent.
+    pub(crate) awaits_confirmation: bool,
     /// What is known about the running script.
     pub(crate) script: ScriptKnowledge,
     /// The PRAGMA that preceded the last request.

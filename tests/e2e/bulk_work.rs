@@ -1,0 +1,139 @@
+//! Counts the requests and the writes of bulk work, and checks that saving them changes no result.
+
+use std::{fmt::Write as _, fs};
+
+use rq_tests::{Node, Random};
+use serde_json::{Value, json};
+
+use crate::desk::Desk;
+
+fn start(flags: &[&str], schema: &str) -> (Node, Desk) {
+    let node = Node::builder().flags(flags.iter().copied()).start();
+    let mut desk = Desk::new();
+    desk.connect(&node);
+    node.execute(&json!([schema]).to_string());
+    (node, desk)
+}
+
+/// A counter of the namespace `http` in `/debug/vars`.
+fn counter(node: &Node, name: &str) -> u64 {
+    let variables: Value = serde_json::from_slice(&node.get("/debug/vars").body).unwrap();
+    variables["http"][name].as_u64().unwrap()
+}
+
+/// A CSV file with a header, and a line for each number.
+fn csv(header: &str, rows: u32, mut line: impl FnMut(u32) -> String) -> String {
+    (0..rows).fold(format!("{header}\n"), |text, number| text + &line(number) + "\n")
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_import_into_text_keys_does_not_write_its_journal_again_and_again() {
+    let (mut node, desk) = start(&[], "CREATE TABLE t (id TEXT PRIMARY KEY, email TEXT UNIQUE)");
+    let (mut random, seed) = Random::from_environment(1);
+    let mut key = || format!("{:016x}", random.below(u64::MAX));
+    let rows = csv("id,email", 30_000, |_| format!("{}{},{}@example.org", key(), key(), key()));
+    fs::write(desk.path("t.csv"), rows).unwrap();
+
+    desk.ok("rqctl load t.csv --table t --batch 10000");
+    let io = fs::read_to_string(format!("/proc/{}/io", node.process().id())).unwrap();
+    let written: u64 =
+        io.lines().find_map(|line| line.strip_prefix("wchar: ")).unwrap().parse().unwrap();
+    let size = node.value("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size");
+    assert!(written < 12 * size.as_u64().unwrap(), "seed {seed}: {written} bytes for {size}");
+}
+
+#[test]
+fn a_rollback_reads_a_journal_that_exceeds_its_memory() {
+    let (node, _) = start(
+        &[],
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, v CHECK (v NOT NULL));
+         INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 5000)
+         SELECT i, format('%.3000d', i) FROM n",
+    );
+    let writes = ["UPDATE t SET v = 'a' || v", "UPDATE t SET v = iif(id < 5000, 'b' || v, NULL)"];
+    let response = node.post("/db/execute?transaction", json!(writes).to_string()).text();
+    assert!(response.contains("CHECK"), "{response}");
+    assert_eq!(node.value("SELECT count(*) FROM t WHERE v = format('%.3000d', id)"), 5000);
+}
+
+/// Wide rows make a batch smaller than the first request, so that several share it whatever the speed of the node.
+#[test]
+fn batches_that_share_a_request_have_the_effect_of_single_ones() {
+    let padding = "x".repeat(2000);
+    let rows = |duplicate| {
+        csv("k,v", 900, |number| {
+            format!("{},{padding}", if number == duplicate { 0 } else { number })
+        })
+    };
+    let (node, desk) = start(&[], "CREATE TABLE t (k INTEGER PRIMARY KEY, v)");
+    fs::write(desk.path("t.csv"), rows(0)).unwrap();
+    let before = counter(&node, "executions");
+    desk.ok("rqctl load t.csv --table t");
+    assert_eq!(counter(&node, "executions") - before, 1);
+
+    // An error keeps the batches before its own, and the advice resumes after those.
+    node.execute(r#"["DELETE FROM t"]"#);
+    fs::write(desk.path("t.csv"), rows(700)).unwrap();
+    let (code, output) = desk.run("rqctl load t.csv --table t");
+    let kept = node.value("SELECT count(*) FROM t").as_u64().unwrap();
+    assert!(code != 0 && output.contains("t.csv:702: UNIQUE"), "{output}");
+    assert!(kept > 600 && output.contains(&format!("--skip-rows {kept}")), "{kept}: {output}");
+    desk.run(&format!("rqctl load t.csv --table t --skip-rows {kept} --rejects r.csv"));
+    assert_eq!(node.value("SELECT count(*) FROM t"), 899);
+
+    // A limit that only the shared request exceeds does not fail the import.
+    let (node, desk) =
+        start(&["-limit-write-steps", "60000"], "CREATE TABLE t (k INTEGER PRIMARY KEY, v)");
+    fs::write(desk.path("t.csv"), rows(0)).unwrap();
+    desk.ok("rqctl load t.csv --table t");
+    assert_eq!(node.value("SELECT count(*) FROM t"), 900);
+    assert!(counter(&node, "executions") > 3);
+}
+
+#[test]
+fn a_missing_key_of_json_gets_its_default_and_overwrites_nothing() {
+    let (node, desk) =
+        start(&[], "CREATE TABLE t (id INTEGER PRIMARY KEY, a, b, c DEFAULT 'none')");
+    let state = || node.value("SELECT group_concat(json_array(id, a, b, c), ' ') FROM t");
+    let objects =
+        r#"[{"id":1,"a":1}, {"b":2,"id":2}, {}, {"c":null,"id":4}, {"id":5,"c":5,"a":5}]"#;
+    fs::write(desk.path("t.json"), objects).unwrap();
+
+    let history = desk.ok("rqctl load t.json --table t && rqctl history -o json");
+    assert!(history.contains("VALUES (?,?,?),(?,?,?)"), "{history}");
+    assert_eq!(
+        state(),
+        r#"[1,1,null,"none"] [2,null,2,"none"] [3,null,null,"none"] [4,null,null,null] [5,5,null,5]"#
+    );
+
+    fs::write(desk.path("t.json"), r#"[{"id":1,"b":7}, {"a":8,"id":2}, {"id":5,"b":9}]"#).unwrap();
+    desk.ok("rqctl load t.json --table t --existing update");
+    assert_eq!(
+        state(),
+        r#"[1,1,7,"none"] [2,8,2,"none"] [3,null,null,"none"] [4,null,null,null] [5,5,9,5]"#
+    );
+}
+
+#[test]
+fn a_migration_does_not_read_the_schema_after_each_statement() {
+    let (node, desk) = start(&[], "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (a)");
+    let mut script = String::new();
+    for number in 0..200 {
+        writeln!(script, "ALTER TABLE c ADD COLUMN c{number};").unwrap();
+    }
+    script += "ALTER TABLE c ADD COLUMN p REFERENCES p;\nINSERT INTO c (p) VALUES (7);";
+    fs::write(desk.path("m.sql"), script).unwrap();
+
+    // The shell still knows the foreign key that the migration has added.
+    let before = counter(&node, "queries");
+    let (code, output) = desk.run("rqsh -f m.sql");
+    assert!(code != 0 && output.contains("m.sql:202: FOREIGN KEY"), "{output}");
+    assert!(counter(&node, "queries") - before < 100);
+
+    // It does not believe a statement that has failed.
+    let script = "ALTER TABLE c DROP COLUMN p, nonsense;\nDROP TABLE c nonsense;\nINSERT INTO c (p) VALUES (7);";
+    fs::write(desk.path("m.sql"), script).unwrap();
+    desk.run("rqsh --keep-going -y -f m.sql");
+    assert_eq!(node.value("SELECT count(*) FROM c"), 0);
+}
