@@ -263,7 +263,9 @@ fn man_page(command: &Command) -> String {
 fn tool_page(command: &Command) -> String {
     let operand = if command.has_subcommands() { "COMMAND" } else { "[HOST]" };
     let usage = format!("{} [OPTIONS] {operand}", command.get_name());
-    let man = clap_mangen::Man::new(command.clone().override_usage(usage));
+    // clap_mangen omits the description of a flag that only the long help shows.
+    let described = command.clone().mut_args(|arg| arg.hide_short_help(false));
+    let man = clap_mangen::Man::new(described.override_usage(usage));
     let mut page = Vec::new();
     man.render_title(&mut page).unwrap();
     man.render_name_section(&mut page).unwrap();

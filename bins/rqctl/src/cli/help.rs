@@ -28,6 +28,15 @@ To get data back:
   rqctl boot          fills a single node from a SQLite file, which is the fastest way to start
   rqctl recover       repairs a cluster that has lost its quorum, or is stuck on a log entry";
 
+/// The start of `rqctl -h`, which must fit one screen together with [`COMMON_TASKS`].
+const INTRODUCTION: &str = "\
+rqctl administers a cluster of rqd, the replicated SQLite server. rqsh is the SQL shell.
+It connects to localhost:4001, unless you pass --host or --profile.
+
+To start:
+  Try rq              rqctl demo
+  Set up production   rqctl init HOST...";
+
 /// The headings in the help of `rqctl` itself, each with its commands.
 const TASKS: [(&str, &[&str]); 10] = [
     ("Set up a cluster", &["demo", "init", "user", "tls"]),
@@ -67,6 +76,13 @@ pub(super) fn for_overview(root: Command) -> Command {
         .mut_args(|arg| arg.hide(true))
         .override_usage("rqctl [OPTIONS] [COMMAND]")
         .help_template(template)
+}
+
+/// Adapts the definition for printing `rqctl -h`.
+pub(super) fn for_summary(root: Command) -> Command {
+    root.help_template(format!(
+        "{INTRODUCTION}\n\n{COMMON_TASKS}\n\nFor all commands, run rqctl --help; for one of them, rqctl help COMMAND."
+    ))
 }
 
 /// Adapts the definition for printing the help of commands.
@@ -118,7 +134,7 @@ mod tests {
 
     #[test]
     fn the_overview_lists_every_command_once_under_a_task() {
-        for request in ["--help", "-h", "help"] {
+        for request in ["--help", "help"] {
             let help = parse(["rqctl", request].map(Into::into)).unwrap_err().to_string();
             assert!(help.contains("Check a cluster:\n  status "), "{help}");
             for name in command().get_subcommands().map(Command::get_name) {
@@ -135,6 +151,15 @@ mod tests {
         for mention in COMMON_TASKS.split("rqctl ").skip(1) {
             let name = mention.split([' ', ',', '\n']).next().unwrap();
             assert!(command().find_subcommand(name).is_some(), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_summary_fits_one_screen() {
+        let help = parse(["rqctl", "-h"].map(Into::into)).unwrap_err().to_string();
+        assert!(help.lines().count() <= 24, "{help}");
+        for part in ["rqsh", "localhost:4001", "rqctl demo", "rqctl init", COMMON_TASKS, "--help"] {
+            assert!(help.contains(part), "{part}:\n{help}");
         }
     }
 

@@ -376,7 +376,13 @@ fn help_for(words: &[OsString]) -> Option<clap::Error> {
     let before_flag: Vec<_> =
         words.iter().take_while(|word| !asks_for_help(word)).cloned().collect();
     let names_command = commands_of(&before_flag).len() > 1;
-    let definition = if names_command { help::for_commands(command()) } else { overview() };
+    let definition = if names_command {
+        help::for_commands(command())
+    } else if words.get(before_flag.len()).is_some_and(|flag| flag == "-h") {
+        help::for_summary(command())
+    } else {
+        overview()
+    };
     definition.try_get_matches_from(words).err()
 }
 

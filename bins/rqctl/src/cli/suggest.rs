@@ -8,12 +8,13 @@ use clap::{
 };
 
 /// Words that other tools use, and the commands that do the same here.
-const SYNONYMS: [(&str, &str); 17] = [
+const SYNONYMS: [(&str, &str); 18] = [
     ("cluster", "status"),
     ("info", "status"),
     ("member", "node list"),
     ("members", "node list"),
     ("nodes", "node list"),
+    ("join", "node add"),
     ("decommission", "node remove"),
     ("restart", "node roll"),
     ("failover", "leader transfer"),

@@ -277,7 +277,7 @@ fn the_tls_mode_comes_from_the_url_or_the_flag() {
 fn colours_can_be_forced_into_a_pipe() {
     for (force, no, is_coloured) in [("1", "", true), ("0", "", false), ("1", "1", false)] {
         let variables = [("FORCE_COLOR", force), ("NO_COLOR", no)];
-        let help = program(home().path(), &["-h"]).envs(variables).output().unwrap();
+        let help = program(home().path(), &["--help"]).envs(variables).output().unwrap();
         assert_eq!(help.stdout.contains(&0x1b), is_coloured, "{variables:?}");
     }
 }

@@ -259,6 +259,7 @@ fn exit_codes_tell_failures_apart() {
         (vec!["vacuum"], 2, "did you mean 'rqctl shrink'?"),
         (vec!["members"], 2, "did you mean 'rqctl node list'?"),
         (vec!["xyzzy", "--help"], 2, "rqctl is followed by one of: status, health,"),
+        (vec!["join"], 2, "rqctl node add"),
         (vec!["node", "lst", "-h"], 2, "node is followed by one of: list,"),
         (vec!["backup", "restore"], 2, "did you mean 'rqctl restore'?"),
         (vec!["node"], 2, "Usage"),
