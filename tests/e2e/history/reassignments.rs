@@ -47,6 +47,25 @@ fn every_kind_of_assignment_is_a_conflict() {
 }
 
 #[test]
+fn an_assignment_in_a_full_text_table_is_a_conflict() {
+    for module in ["fts4", "fts5"] {
+        let node = Node::start();
+        write(&node, &format!("CREATE VIRTUAL TABLE orders USING {module} (status, note)"));
+        write(&node, "INSERT INTO orders (status) VALUES ('new'), ('new'), ('new')");
+        let mistake = write(&node, "UPDATE orders SET status = 'paid'");
+        write(&node, "UPDATE orders SET status = 'paid' WHERE rowid = 2");
+        write(&node, "UPDATE orders SET note = 'urgent' WHERE rowid = 3");
+
+        let report = undo_with(&node, &[&mistake], json!({}));
+        let plan = &report["tables"]["orders"];
+        assert_eq!([&plan["rows"], &plan["conflicts"], &plan["reassigned"]], [2, 1, 1], "{report}");
+
+        undo_with(&node, &[&mistake], json!({ "ignore_reassignments": true }));
+        assert_eq!(statuses(&node), "new,new,new", "{module}");
+    }
+}
+
+#[test]
 fn the_printed_flag_reverts_reassigned_values_but_no_changed_ones() {
     let (node, mistake) = start_with_mistake();
     let mut desk = Desk::new();

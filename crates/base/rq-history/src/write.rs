@@ -102,7 +102,8 @@ pub struct TableChanges {
     #[prost(bool, tag = "8")]
     pub is_dropped_column: bool,
     /// The columns that each of these updates has assigned, if some of them kept their values. Such an update is
-    /// recorded even if it has changed nothing. Releases before 0.13.0 did not record assignments.
+    /// recorded even if it has changed nothing. In a full-text table, the deletions with which updates begin have
+    /// them. Releases before 0.13.0 did not record assignments.
     #[prost(uint32, repeated, tag = "9")]
     pub assigned_columns: Vec<u32>,
 }

@@ -59,6 +59,8 @@ pub(crate) struct Layout {
     pub(super) sources: Vec<ColumnSource>,
     /// See [`rq_history::TableChanges::is_index`].
     pub(super) is_index: bool,
+    /// Whether this is a full-text table, which updates a row by deleting and inserting it.
+    pub(super) is_full_text: bool,
 }
 
 /// Where the hook finds the values of a column.
@@ -182,7 +184,7 @@ impl<'a> Catalog<'a> {
         }
         key.sort_unstable();
         table.primary_key = key.into_iter().map(|(_, position)| position).collect();
-        sources.last()?.number.map(|_| Layout { table, sources, is_index: false })
+        sources.last()?.number.map(|_| Layout { table, sources, ..Layout::default() })
     }
 
     /// `None` for another module, and for options with which the text cannot be read back or written again.
@@ -228,6 +230,7 @@ impl<'a> Catalog<'a> {
         }
         layout.table.has_hidden_rowid = false;
         layout.table.primary_key = vec![0];
+        layout.is_full_text = true;
         Some(TableKind::FullText(layout))
     }
 

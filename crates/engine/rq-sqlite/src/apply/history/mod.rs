@@ -207,7 +207,11 @@ impl HistoryRecorder {
             let Some((before, after)) = before.zip(after) else { return self.fail() };
             change.cells.push(Cell { column, before, after });
         }
-        if operation == Operation::Update {
+        if operation == Operation::Delete && recorded.layout.is_full_text {
+            // This may be the first half of an update. A trigger only copies the assignments of another table.
+            let assigned = self.assigned_columns(&recorded, false);
+            change.table = self.current.position(&recorded, &assigned);
+        } else if operation == Operation::Update {
             // An undo must know of a later assignment, even if that has left the value as it was.
             let assigned = self.assigned_columns(&recorded, is_in_trigger);
             let is_idle = change.is_idle();
@@ -291,6 +295,7 @@ fn treatment(catalog: Catalog<'_>, name: &str) -> Treatment {
                     },
                     sources: vec![ColumnSource::default()],
                     is_index: true,
+                    is_full_text: false,
                 },
                 _ => return Treatment::Ignore,
             }
