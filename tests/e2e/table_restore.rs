@@ -403,3 +403,24 @@ fn new_orphans_are_refused_and_each_remedy_works() {
     // The undo of a repair brings its orphans back.
     undo(&desk.ok(&run("--table users")));
 }
+
+#[test]
+fn keys_are_compared_with_all_their_bytes() {
+    let (desk, node) = backed_up(
+        "CREATE TABLE names(name TEXT PRIMARY KEY); CREATE TABLE people(name TEXT REFERENCES names);
+         INSERT INTO names VALUES (CAST(x'4dfc' AS TEXT)), ('a' || char(0) || 'b'), ('Zoë');
+         INSERT INTO people SELECT name FROM names",
+    );
+    let plan = |table: &str| format!("rqctl restore plan before.db --table {table}");
+    desk.ok(&plan("names"));
+    desk.ok(&plan("people"));
+
+    for name in ["CAST(x'4dfd' AS TEXT)", "'a' || char(0) || 'c'"] {
+        node.execute(&format!(
+            r#"["INSERT INTO names VALUES ({name}); INSERT INTO people VALUES ({name})"]"#
+        ));
+        desk.expect(&plan("names"), 11, "rows of people without their parent in names");
+        node.execute(&format!(r#"["DELETE FROM people WHERE name = {name}"]"#));
+        desk.ok(&plan("names"));
+    }
+}

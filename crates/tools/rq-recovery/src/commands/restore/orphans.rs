@@ -332,7 +332,15 @@ fn wanted_columns(count: usize) -> Vec<String> {
 
 /// The expression for the values as SQL literals, separated by commas.
 fn literals(values: &[String]) -> String {
-    Vec::from_iter(values.iter().map(|value| format!("quote({value})"))).join(" || ',' || ")
+    // `quote` would lose what follows a NUL, and a response the bytes that are not UTF-8. Unlike a cast, the
+    // concatenation gives the text no affinity.
+    let literal = |value| {
+        format!(
+            "iif(typeof({value}) = 'text' AND ({value} GLOB '*[^ -~]*' OR length({value}) < length(CAST({value} AS BLOB))),
+                 quote(CAST({value} AS BLOB)) || '||''''', quote({value}))"
+        )
+    };
+    Vec::from_iter(values.iter().map(literal)).join(" || ',' || ")
 }
 
 fn not_null(values: &[String]) -> String {
