@@ -55,6 +55,23 @@ fn the_watcher_is_silent_while_a_database_fails() {
 }
 
 #[test]
+fn the_watcher_is_silent_while_a_database_is_encrypted() {
+    let (desk, (url, requests)) = (Desk::new(), monitor(200));
+    watcher::create(&desk, &["a.db"]);
+    // An application that has only read its database leaves the WAL empty.
+    desk.ok("cd data; seq 999 >secret.db; touch secret.db-wal secret.db-shm");
+
+    let once = format!("{} --once --heartbeat-url {url}", watcher::WATCH);
+    desk.expect(&once, 1, "secret.db is not archived");
+    let process = watcher::start(&desk, &["--heartbeat-url", &url]);
+    watcher::wait_for(&process, "--skip-file");
+    assert!(requests.recv_timeout(Duration::from_millis(1500)).is_err());
+
+    desk.ok("rm data/secret.db*");
+    assert!(requests.recv_timeout(TIMEOUT).is_ok());
+}
+
+#[test]
 fn the_watcher_is_silent_while_a_database_is_stale() {
     let (url, requests) = monitor(200);
     let desk = crate::watched_deploys::stale_volume();

@@ -265,10 +265,16 @@ fn exact_pattern(name: &str) -> String {
     format!("/{}", name.replace(['[', '{', '\\'], "?"))
 }
 
+/// The path of a database's WAL or WAL index.
+fn companion(database: &Path, suffix: &str) -> PathBuf {
+    let mut path = database.as_os_str().to_owned();
+    path.push(suffix);
+    path.into()
+}
+
 /// The first bytes of the file that would be the WAL of `database`.
 fn read_wal_magic(database: &Path) -> io::Result<[u8; 4]> {
-    let mut wal = database.as_os_str().to_owned();
-    wal.push("-wal");
+    let wal = companion(database, "-wal");
     // Opening a pipe would block.
     if !fs::metadata(&wal)?.is_file() {
         return Err(ErrorKind::NotFound.into());
@@ -292,9 +298,10 @@ fn examine(path: &Path) -> io::Result<FileKind> {
                 return Ok(FileKind::Unreadable);
             }
             (_, Err(error)) => return Err(error),
-            // The first commit fills the WAL, and does not change the directory.
+            // The WAL is empty until the first commit, and after some checkpoints. Its index shows that it is one.
             (Err(error), _) if error.kind() == ErrorKind::UnexpectedEof => {
-                return Ok(FileKind::Undecided);
+                let has_index = companion(path, "-shm").is_file();
+                return Ok(if has_index { FileKind::Unreadable } else { FileKind::Undecided });
             }
             _ => {}
         }
