@@ -164,10 +164,12 @@ fn a_replay_and_a_snapshot_use_the_recorded_zone() {
 fn an_unknown_zone_is_refused_and_never_replaces_the_recorded_one() {
     let mut desk = Desk::new();
     let check = |zone: &str| format!("TZDIR=$PWD TZ='{zone}' rqd -check data");
-    for zone in ["Europe/Berlin", ":Europe/Berlin", "CEST", "/absent"] {
+    for zone in ["Europe/Berlin", ":Europe/Berlin", "CEST", "Etc/GMT+1", "/absent"] {
         desk.expect(&check(zone), 1, "is no time zone on this machine");
     }
-    for zone in ["", "UTC", "Etc/UTC", ":/etc/localtime", "WET0", "<+00>0", BERLIN] {
+    for zone in
+        ["", "UTC", "utc", "Etc/UTC", "Etc/GMT+0", ":/etc/localtime", "WET0", "<+00>0", BERLIN]
+    {
         desk.ok(&check(zone));
     }
     let mut empty = Node::builder().variable("TZ", "Europe/Nowhere").errors_expected().spawn();

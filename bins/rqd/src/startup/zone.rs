@@ -4,8 +4,9 @@ use std::{env, fs, path::Path};
 
 use crate::{config::Config, refusals::has_no_cluster};
 
-/// The names that mean UTC, with or without the prefix `Etc/`.
-const UTC_NAMES: [&str; 7] = ["UTC", "UCT", "GMT", "Greenwich", "Universal", "Zulu", "GMT0"];
+/// The names that mean UTC, in any case, and with or without the prefix `Etc/`.
+const UTC_NAMES: [&str; 10] =
+    ["utc", "uct", "gmt", "greenwich", "universal", "zulu", "z", "gmt0", "gmt+0", "gmt-0"];
 
 /// Where the C library finds the zones, unless `TZDIR` is set.
 const ZONE_DIRECTORY: &str = "/usr/share/zoneinfo";
@@ -22,8 +23,9 @@ pub(super) fn unknown() -> Option<String> {
     let name = value.strip_prefix(':').unwrap_or(&value);
     let directory = env::var_os("TZDIR").filter(|path| !path.is_empty());
     let file = Path::new(&directory.unwrap_or_else(|| ZONE_DIRECTORY.into())).join(name);
+    let lowercase = name.to_ascii_lowercase();
     let is_known = ["", SYSTEM_ZONE].contains(&name)
-        || UTC_NAMES.contains(&name.strip_prefix("Etc/").unwrap_or(name))
+        || UTC_NAMES.contains(&lowercase.strip_prefix("etc/").unwrap_or(&lowercase))
         || is_posix_rule(name)
         || (file.is_file() && fs::read(&file).is_ok_and(|bytes| bytes.starts_with(b"TZif")));
     (!is_known).then_some(value)
