@@ -11,7 +11,6 @@ use crate::stats::Tally;
 struct Notation {
     /// The value of `--date-format` that converts it.
     format: &'static str,
-    digits: usize,
     evidence: Evidence,
 }
 
@@ -20,28 +19,37 @@ struct Notation {
 enum Evidence {
     /// One is enough, because no Unix time looks like it.
     One,
-    /// One, if no other number has a different length.
+    /// One, if each number of a different length fits another notation.
     OneOfSameLength,
-    /// All, because some Unix times fit by chance.
+    /// All that fit no other notation, because some Unix times fit by chance.
     All,
 }
 
 const EXCEL: &str = "excel";
 
-const NOTATIONS: [Notation; 9] = {
-    const fn of(format: &'static str, digits: usize, evidence: Evidence) -> Notation {
-        Notation { format, digits, evidence }
+/// The number of whole digits in Excel's serial numbers from 1927 to 2173.
+const EXCEL_DIGITS: usize = 5;
+
+/// The field of a pattern for an optional fraction of a second.
+const FRACTION: &str = "%.f";
+
+const NOTATIONS: [Notation; 12] = {
+    const fn of(format: &'static str, evidence: Evidence) -> Notation {
+        Notation { format, evidence }
     }
     [
-        of("%Y%m%d%H%M%S", 14, Evidence::One),
-        of("%Y%m%d%H%M%S%3f", 17, Evidence::All),
-        of("%Y%m%d%H%M", 12, Evidence::All),
-        of("%Y%m", 6, Evidence::OneOfSameLength),
-        of("%y%m%d", 6, Evidence::OneOfSameLength),
-        of("%d%m%y", 6, Evidence::OneOfSameLength),
-        of("%m%d%y", 6, Evidence::OneOfSameLength),
-        of("%Y", 4, Evidence::OneOfSameLength),
-        of(EXCEL, 5, Evidence::OneOfSameLength),
+        of("%Y%m%d%H%M%S", Evidence::One),
+        of("%Y%m%d%H%M%S%.f", Evidence::One),
+        of("%d%m%Y%H%M%S", Evidence::All),
+        of("%m%d%Y%H%M%S", Evidence::All),
+        of("%Y%m%d%H%M%S%3f", Evidence::All),
+        of("%Y%m%d%H%M", Evidence::All),
+        of("%Y%m", Evidence::OneOfSameLength),
+        of("%y%m%d", Evidence::OneOfSameLength),
+        of("%d%m%y", Evidence::OneOfSameLength),
+        of("%m%d%y", Evidence::OneOfSameLength),
+        of("%Y", Evidence::OneOfSameLength),
+        of(EXCEL, Evidence::OneOfSameLength),
     ]
 };
 
@@ -50,7 +58,9 @@ impl Notation {
     fn fits(self, number: &str) -> bool {
         let date = if self.format == EXCEL {
             number.parse().ok().filter(|serial| *serial >= 10_000.0).and_then(date::from_excel)
-        } else if number.len() == self.digits {
+        } else if self.has_length_of(number)
+            && number.contains('.') == self.format.ends_with(FRACTION)
+        {
             date::convert(self.format, number)
         } else {
             None
@@ -61,9 +71,9 @@ impl Notation {
     /// Whether a number has the length of this notation. Excel's serial numbers before 1927 are shorter.
     fn has_length_of(self, number: &str) -> bool {
         if self.format == EXCEL {
-            number.find('.').unwrap_or(number.len()) <= self.digits
+            number.find('.').unwrap_or(number.len()) <= EXCEL_DIGITS
         } else {
-            number.len() == self.digits
+            has_length_of_pattern(number, self.format)
         }
     }
 }
@@ -77,27 +87,26 @@ pub(crate) struct DateNumbers {
 }
 
 impl DateNumbers {
-    /// Records a number.
-    pub(crate) fn note(&mut self, number: &str, line: usize) {
-        // These mean "unknown" and "never" in every notation.
-        if number == "0" || number.starts_with("9999") || number == "2958465" {
-            return;
+    /// Records a number. Returns whether it is a date or a placeholder in any notation, including those of eight digits.
+    pub(crate) fn note(&mut self, number: &str, line: usize) -> bool {
+        if is_placeholder(number) {
+            return true;
         }
 
-        let states = self.first.iter_mut().zip(&mut self.is_ruled_out);
-        for (notation, (first, is_ruled_out)) in NOTATIONS.into_iter().zip(states) {
-            if *is_ruled_out {
-                continue;
+        // A column may mix notations, so only a number that fits none suggests Unix times.
+        let fitting = NOTATIONS.map(|notation| notation.fits(number));
+        let may_be_date = fitting.contains(&true) || date::may_be_compact_date(number);
+        for (index, notation) in NOTATIONS.into_iter().enumerate() {
+            if fitting[index] && self.first[index].count == 0 {
+                self.first[index].add(number, line);
             }
-            *is_ruled_out = match notation.evidence {
+            self.is_ruled_out[index] |= match notation.evidence {
                 Evidence::One => false,
-                Evidence::OneOfSameLength => !notation.has_length_of(number),
-                Evidence::All => !notation.fits(number),
+                Evidence::OneOfSameLength => !may_be_date && !notation.has_length_of(number),
+                Evidence::All => !may_be_date,
             };
-            if first.count == 0 && notation.fits(number) {
-                first.add(number, line);
-            }
         }
+        may_be_date
     }
 
     /// The first number that may be a date, and the values of `--date-format` that would convert it.
@@ -110,4 +119,21 @@ impl DateNumbers {
         let formats = possible().filter(|(other, _)| other.line == first.line);
         Some((first, formats.map(|(_, format)| format).collect()))
     }
+}
+
+/// Whether a number means "unknown" or "never" in every notation.
+fn is_placeholder(number: &str) -> bool {
+    number.bytes().all(|digit| digit == b'0')
+        || number.starts_with("9999")
+        || ["-1", "2958465"].contains(&number)
+}
+
+/// Whether a number has as many digits as a pattern writes. A fraction of a second may have any length.
+pub(crate) fn has_length_of_pattern(number: &str, pattern: &str) -> bool {
+    let (number, pattern) = match pattern.strip_suffix(FRACTION) {
+        Some(whole_pattern) => (number.split('.').next().unwrap_or(number), whole_pattern),
+        None => (number, pattern),
+    };
+    // Each field has as many digits as its specifier has characters, except for the year.
+    number.len() == pattern.len() + 2 * pattern.matches("%Y").count()
 }

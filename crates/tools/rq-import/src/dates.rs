@@ -8,7 +8,10 @@ use rq_rows::{
     date::{self, DateFormat, Reading, YEAR_LAST},
 };
 
-use crate::{date_numbers::DateNumbers, stats::Tally};
+use crate::{
+    date_numbers::{DateNumbers, has_length_of_pattern},
+    stats::Tally,
+};
 
 /// How the values for a date or time column are read.
 #[derive(Clone, Debug, Default)]
@@ -38,7 +41,7 @@ pub(crate) struct DateStats {
     either: [Tally; YEAR_LAST.len()],
     /// The first number that may be a date, such as 20240131.
     compact: Tally,
-    /// Whether a number other than zero has more or fewer digits than such a date.
+    /// Whether a number has more or fewer digits than such a date, and is no date in another notation.
     has_other_numbers: bool,
     /// The other numbers that may be dates.
     numbers: DateNumbers,
@@ -61,7 +64,7 @@ impl Dates {
             let DateFormat::Pattern(pattern) = format else { continue };
             // The fields of a pattern accept fewer digits, so that %Y%m%d would match other numbers too.
             let digits = if is_number { compact_digits(number) } else { text.into() };
-            if is_number && digits.len() != pattern.replace("%Y", "YYYY").len() {
+            if is_number && !has_length_of_pattern(&digits, pattern) {
                 continue;
             }
             if let Some(date) = date::convert(pattern, &digits) {
@@ -82,7 +85,10 @@ impl Dates {
             return Meaning::Unchanged;
         }
         if is_number {
-            return if is_expected_to_match { Meaning::Unreadable } else { Meaning::Number };
+            // A spreadsheet saves 20240131101500 as 2.02401E+13, which is neither a date nor a Unix time.
+            let is_rounded = number.contains(['e', 'E']) && compact_digits(number).len() == 14;
+            let is_unreadable = is_expected_to_match || is_rounded;
+            return if is_unreadable { Meaning::Unreadable } else { Meaning::Number };
         }
         let has_pattern = self.formats.iter().any(|it| matches!(it, DateFormat::Pattern(_)));
         match date::read(text) {
@@ -135,8 +141,8 @@ impl Dates {
             Meaning::Unchanged => {}
             Meaning::Number => {
                 let digits = compact_digits(text.trim());
-                found.numbers.note(&digits, line);
-                found.has_other_numbers |= digits.len() != 8 && digits != "0";
+                let may_be_date = found.numbers.note(&digits, line);
+                found.has_other_numbers |= digits.len() != 8 && !may_be_date;
                 let is_open = !found.has_other_numbers && found.compact.count == 0;
                 if is_open && date::may_be_compact_date(&digits) {
                     found.compact.add(text.trim(), line);
@@ -214,8 +220,16 @@ impl Dates {
     }
 }
 
-/// A number without what programs do to a date such as 01012024: they append `.0`, or drop the leading zero.
+/// A number without what programs do to a date such as 01012024: they append `.0`, drop the leading zero, or write
+/// an exponent.
 fn compact_digits(number: &str) -> Cow<'_, str> {
+    if number.contains(['e', 'E'])
+        && let Ok(real) = number.parse::<f64>()
+        && real.is_finite()
+    {
+        return compact_digits(&real.to_string()).into_owned().into();
+    }
+
     let digits = number.strip_suffix(".0").unwrap_or(number);
     if digits.len() != 7 {
         return digits.into();
