@@ -150,6 +150,8 @@ fn the_entry_point_of_the_image_needs_authentication_or_its_waiver() {
     for (variable, flags, code, message) in [
         ("", "", 1, anonymous),
         ("RQ_ALLOW_OPEN_RAFT=true", "-cluster-secret-file=secret", 1, anonymous),
+        ("RQ_ALLOW_ANONYMOUS=0", "", 1, anonymous),
+        ("RQ_ALLOW_OPEN_RAFT=false", users, 1, "RQ_ALLOW_OPEN_RAFT=true"),
         (anonymous, "", 0, "is valid"),
         (anonymous, users, 1, "RQ_ALLOW_OPEN_RAFT=true"),
         ("RQ_ALLOW_OPEN_RAFT=true", users, 0, "is valid"),
@@ -158,6 +160,21 @@ fn the_entry_point_of_the_image_needs_authentication_or_its_waiver() {
         let script = entry_point.display();
         let line = format!("DATA_DIR=data {variable} sh {script} -check {chart} {flags}");
         desk.expect(&line, code, message);
+    }
+}
+
+#[test]
+fn false_and_zero_turn_off_the_foreign_keys_of_the_image() {
+    let desk = Desk::new();
+    let entry_point = binaries::workspace_root().join("bins/rqd/package/docker-entrypoint.sh");
+    // This `rqd` prints each of its arguments in brackets.
+    write(&desk, "rqd", "#!/bin/sh\nprintf '[%s]' \"$@\"");
+    desk.ok("chmod +x rqd");
+
+    let (on, off) = ("[-fk]", "[-fk=false]");
+    for (value, flag) in [("true", on), ("1", on), ("false", off), ("False", off), ("0", off)] {
+        let line = format!("PATH=$PWD:$PATH ENABLE_FK={value} sh {}", entry_point.display());
+        desk.expect(&line, 0, flag);
     }
 }
 
