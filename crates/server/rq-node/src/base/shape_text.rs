@@ -65,19 +65,30 @@ pub(crate) fn without_values(sql: &str, is_in_schema: impl Fn(&str) -> bool) -> 
         names.contains(token.text) || token.name().is_some_and(|it| is_in_schema(&it))
     };
 
+    let has_open_quote = tokens
+        .last()
+        .is_some_and(|it| it.kind == TokenKind::Illegal && it.text.starts_with(['\'', '"']));
+
     let mut shape = String::with_capacity(sql.len());
     let (mut clause, mut outer_clauses) = (Clause::Other, Vec::new());
     for (position, token) in tokens.iter().enumerate() {
         let earlier = &tokens[..position];
         let previous = earlier.last();
-        if previous.is_some_and(|previous| previous.start + previous.text.len() < token.start) {
-            shape.push(' ');
-        } else if previous.is_some_and(|previous| previous.kind == TokenKind::String)
+        let has_space = previous.is_some_and(|it| it.start + it.text.len() < token.start);
+
+        // After a quote that was not doubled, the values are outside the quotes.
+        let follows_value = shape.ends_with('?')
+            && previous.is_some_and(|it| matches!(it.kind, TokenKind::String | TokenKind::Quoted));
+        if follows_value
+            && (!has_space || has_open_quote)
             && token.kind == TokenKind::Word
             && !is_any(Some(token), AFTER_STRINGS)
         {
-            // After an apostrophe that was not doubled, the values are outside the quotes.
             break;
+        }
+
+        if has_space {
+            shape.push(' ');
         }
         if !is_value(&tokens, position, clause, is_known) {
             shape.push_str(token.text);
@@ -217,6 +228,8 @@ mod tests {
             (r#"SELECT f("x") WHERE a IN ("y", "z")"#, "SELECT f(?) WHERE a IN (?)"),
             (r#"UPDATE t SET a = "x", b = "x""#, "UPDATE t SET a = ?, b = ?"),
             ("INSERT INTO t VALUES ('O'Brien', 'x')", "INSERT INTO t VALUES (?"),
+            ("INSERT INTO t VALUES ('James' old house')", "INSERT INTO t VALUES (?"),
+            (r#"INSERT INTO t VALUES ("a "good" film")"#, "INSERT INTO t VALUES (?"),
             ("", ""),
         ] {
             assert_eq!(without_values(sql, is_in_schema), shape, "{sql}");
