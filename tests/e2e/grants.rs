@@ -284,6 +284,10 @@ fn no_row_that_a_view_hides_affects_an_error() {
          SELECT 1 FROM oslo, json_each WHERE json = email => json_each could fail
          SELECT 1 FROM oslo JOIN products ON abs(email) => abs() could fail
          SELECT 1 FROM oslo GROUP BY email HAVING json(email) => json() could fail
+         SELECT 1 FROM oslo WHERE 'a' LIKE '%' || email => LIKE with a computed pattern
+         SELECT 1 FROM oslo WHERE 'a' LIKE lower('%' || email) => LIKE with a computed pattern
+         SELECT 1 FROM oslo WHERE 'a' LIKE '%' || 'oslo'.email => LIKE with a computed pattern
+         SELECT 1 FROM oslo WHERE 'a' LIKE '%' COLLATE binary || email => || could fail
          SELECT 1 FROM oslo WHERE 'a' LIKE 'a' ESCAPE email => ESCAPE could fail
          SELECT 1 FROM oslo WHERE (SELECT 1 WHERE email > 'p' LIMIT 'x') => LIMIT that is not
          UPDATE orders SET status = 1 FROM oslo WHERE json(email) => json() could fail
@@ -298,6 +302,24 @@ fn no_row_that_a_view_hides_affects_an_error() {
          SELECT * FROM ids, cheap WHERE abs(ids.id) AND json(price)
          SELECT name FROM pragma_table_info('oslo') WHERE abs(cid) => email",
     );
+
+    // Only a long pattern fails.
+    for pattern in ["?", "lower(?)", "'%' || lower(?) || '%' ESCAPE '/'"] {
+        let query = format!("SELECT email FROM oslo WHERE email LIKE {pattern}");
+        let write = format!("INSERT INTO orders (status) {query}");
+        let long = "%".repeat(60_000);
+        for (sql, value, expected) in [
+            (&query, "a%", r#"[["ada"]]"#),
+            (&write, "a%", r#""rows_affected":1"#),
+            (&query, &long, "over 1000 bytes"),
+            (&write, &long, "over 1000 bytes"),
+        ] {
+            let request = Request::post("/db/request", json!([[sql, value]]).to_string());
+            let text =
+                node.request(&request.header("Authorization", &format!("Basic {TILL}"))).text();
+            assert!(text.contains(expected), "{sql}: {text}");
+        }
+    }
 
     // Whoever may read the view's tables has no hidden rows.
     for grants in ["select:people", "select:people.id,select:people.city,select:people.email"] {
@@ -399,6 +421,18 @@ fn a_rehearsal_reports_what_locks_a_user_out() {
         assert!(code == expected_code && output.contains(text), "{script}: {output}");
     }
 
+    // The finding about `REPLACE` is true, and its remedy works.
+    let rebuild = "DROP TABLE codes; CREATE TABLE codes (code UNIQUE ON CONFLICT REPLACE)";
+    admin(&node, "CREATE TABLE codes (code UNIQUE)");
+    regrant(&node, &desk, &format!("{TILL_GRANTS},insert:codes"));
+    assert!(rehearse(rebuild, "").1.contains("needs the grant delete:codes"));
+    regrant(&node, &desk, &format!("{TILL_GRANTS},insert:codes,delete:codes"));
+    assert!(!rehearse(rebuild, "").1.contains("grant"));
+    admin(&node, rebuild);
+    expect_cases(&node, "INSERT INTO codes VALUES (1)");
+    regrant(&node, &desk, &format!("{TILL_GRANTS},insert:codes"));
+    expect_cases(&node, "INSERT INTO codes VALUES (1) => delete:codes");
+
     regrant(&node, &desk, &format!("{TILL_GRANTS},select:goods"));
     let (code, output) = rehearse(rename, "");
     assert!(code == 0 && !output.contains("grant"), "{output}");
@@ -415,6 +449,8 @@ fn neither_the_statistics_nor_the_log_have_values() {
     for sql in [
         r#"SELECT "city", "private" FROM "customers" WHERE "email" IN ("private") OR city LIKE "private""#,
         r#"UPDATE customers SET city = lower("private"), email = "private" WHERE "private" < id"#,
+        r#"UPDATE customers SET city = "a "private" place""#,
+        "UPDATE customers SET city = 'James' private house'",
     ] {
         post(&node, ADMIN, "/db/request", sql);
     }

@@ -176,7 +176,7 @@ pub use file::page_set::PageSet;
 pub use file::skips::Skips;
 pub use file::state::{MaintenanceTimes, StoredState};
 pub use file::sums::{ChangedPage, Sums, canonical, lock_page};
-pub use grants::{GrantTarget, GrantTargets, SchemaNames};
+pub use grants::{CheckedText, GrantTarget, GrantTargets, SchemaNames};
 pub use ids::order::OrderViolation;
 pub use ids::{IdFloor, IdRange, reservations::IdReservations};
 pub use library::compile_options::sqlite_version;

@@ -27,7 +27,9 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use rq_sql::{ErrorKind, Origin, SqlError, grants::TableGrants, messages::NotAuthorized};
+use rq_sql::{
+    ErrorKind, Origin, SqlError, Statement, Value, grants::TableGrants, messages::NotAuthorized,
+};
 use rq_sync::lock;
 
 use self::model::Model;
@@ -43,6 +45,32 @@ use crate::entry::SessionState;
 
 /// How many idle models are kept. Users with the same grants share theirs.
 const MODELS_MAX: usize = 32;
+
+/// A text whose statements are to be checked.
+#[derive(Clone, Copy, Debug)]
+pub struct CheckedText<'a> {
+    /// The statements.
+    pub sql: &'a str,
+    /// The length of the longest value that will be bound. A long pattern makes `LIKE` fail.
+    pub parameter_bytes_max: usize,
+}
+
+/// A text that runs without parameters, or not at all.
+impl<'a> From<&'a str> for CheckedText<'a> {
+    fn from(sql: &'a str) -> Self {
+        Self { sql, parameter_bytes_max: 0 }
+    }
+}
+
+impl<'a> From<&'a Statement> for CheckedText<'a> {
+    fn from(statement: &'a Statement) -> Self {
+        let lengths = statement.parameters.iter().map(|parameter| match &parameter.value {
+            Value::Text(bytes) | Value::Blob(bytes) => bytes.len(),
+            Value::Null | Value::Integer(_) | Value::Real(_) => 0,
+        });
+        Self { sql: &statement.sql, parameter_bytes_max: lengths.max().unwrap_or_default() }
+    }
+}
 
 /// The state that the checks on one database share.
 #[derive(Default)]
@@ -89,7 +117,7 @@ impl GrantChecker {
         catalog: &Arc<Catalog>,
         grants: &Arc<TableGrants>,
         session: Option<SessionState>,
-        texts: impl IntoIterator<Item = &'a str>,
+        texts: impl IntoIterator<Item = impl Into<CheckedText<'a>>>,
     ) -> Result<(), SqlError> {
         let mut models = lock(&self.models);
         let position = models.iter().rposition(|model| model.is_for(catalog, grants));
@@ -103,7 +131,8 @@ impl GrantChecker {
 
         let evades_foreign_keys =
             self.enforces_foreign_keys && session.is_some_and(|session| !session.foreign_keys);
-        let result = texts.into_iter().try_for_each(|sql| model.check(sql, evades_foreign_keys));
+        let result =
+            texts.into_iter().try_for_each(|text| model.check(text.into(), evades_foreign_keys));
 
         if model.is_intact() {
             let mut models = lock(&self.models);

@@ -19,7 +19,7 @@ use rq_sync::lock;
 use rusqlite::{Connection, ffi};
 
 use super::{
-    Catalog,
+    Catalog, CheckedText,
     actions::{Judge, is_internal, missing_table},
     catalog::{Table, TableKind},
     refusal, text,
@@ -92,7 +92,12 @@ impl Model {
     ///
     /// # Errors
     /// A statement is not allowed, or cannot be compiled.
-    pub(super) fn check(&mut self, sql: &str, evades_foreign_keys: bool) -> Result<(), SqlError> {
+    pub(super) fn check(
+        &mut self,
+        checked: CheckedText<'_>,
+        evades_foreign_keys: bool,
+    ) -> Result<(), SqlError> {
+        let CheckedText { sql, parameter_bytes_max } = checked;
         let catalog = Arc::clone(&self.catalog);
         for name in catalog.named_in(sql) {
             self.add(name).map_err(|error| {
@@ -107,7 +112,9 @@ impl Model {
         while !text.is_at_end() {
             let length = match drop_exception_length(text.rest()) {
                 Some(length) => length,
-                None => self.check_statement(&mut text, evades_foreign_keys)?,
+                None => {
+                    self.check_statement(&mut text, parameter_bytes_max, evades_foreign_keys)?
+                }
             };
             text.advance(length.max(1));
         }
@@ -118,6 +125,7 @@ impl Model {
     fn check_statement(
         &mut self,
         text: &mut SqlText<'_>,
+        parameter_bytes_max: usize,
         evades_foreign_keys: bool,
     ) -> Result<usize, SqlError> {
         let rest = text.rest();
@@ -150,7 +158,13 @@ impl Model {
             let sql = &rest[..compiled.tail];
             text::check(&judge, sql, &written_tables)
                 .and_then(|()| {
-                    self.views.check(&self.catalog, &self.grants, sql, judge.is_recursive)
+                    self.views.check(
+                        &self.catalog,
+                        &self.grants,
+                        sql,
+                        parameter_bytes_max,
+                        judge.is_recursive,
+                    )
                 })
                 .map_err(|reason| refusal(&reason))?;
         }

@@ -35,8 +35,12 @@ const KEYWORDS: &str = "\
 /// Besides those for JSON, the functions of SQLite that fail for some values of ordinary size.
 const PARTIAL_FUNCTIONS: &str = "abs match regexp unistr zeroblob";
 
-/// The longest pattern of `LIKE` and `GLOB` that is accepted. SQLite fails for a much longer one.
+/// The longest literal or parameter that is accepted in a pattern of `LIKE` and `GLOB`. SQLite fails
+/// for a pattern that is 50 times as long.
 const PATTERN_BYTES_MAX: usize = 1000;
+
+/// The most tokens that such a pattern may have.
+const PATTERN_TOKENS_MAX: isize = 16;
 
 /// What a table or view means for one user.
 #[derive(Clone, Default)]
@@ -62,6 +66,7 @@ impl ViewGuard {
         catalog: &Catalog,
         grants: &TableGrants,
         sql: &str,
+        parameter_bytes_max: usize,
         is_recursive: bool,
     ) -> Result<(), String> {
         if !catalog.named_in(sql).any(|name| is_kind(catalog, name, TableKind::View)) {
@@ -86,7 +91,8 @@ impl ViewGuard {
         let recursion = is_recursive.then(|| "a recursive CTE".to_owned());
         let search = words.sources().find(|source| is_virtual(catalog, source));
         let search = search.map(|table| format!("the virtual table {table}"));
-        match recursion.or(search).or_else(|| early_failure(&words, fallible_names)) {
+        let failure = || early_failure(&words, parameter_bytes_max, fallible_names);
+        match recursion.or(search).or_else(failure) {
             None => Ok(()),
             Some(cause) => Err(format!(
                 "{cause} could fail on a row that the view {view} hides, and so reveal it; use only \
@@ -153,7 +159,11 @@ impl ViewGuard {
 
 /// Describes the first part of a statement that can fail on a row which a condition then rejects.
 /// `fallible_names` are the columns that can fail; the aliases of such expressions join them.
-fn early_failure(words: &Words<'_>, mut fallible_names: BTreeSet<String>) -> Option<String> {
+fn early_failure(
+    words: &Words<'_>,
+    parameter_bytes_max: usize,
+    mut fallible_names: BTreeSet<String>,
+) -> Option<String> {
     let has_fallible_columns = !fallible_names.is_empty();
     // The result columns that are being read, and can fail, are those up to this depth.
     let mut fallible_depth = None;
@@ -182,7 +192,7 @@ fn early_failure(words: &Words<'_>, mut fallible_names: BTreeSet<String>) -> Opt
         } else if has_fallible_columns && uses_unnamed_columns {
             Some("a computed column".to_owned())
         } else {
-            fallible_operation(words, position)
+            fallible_operation(words, position, parameter_bytes_max)
         };
         if cause.is_some() {
             if word.is_early() {
@@ -195,23 +205,33 @@ fn early_failure(words: &Words<'_>, mut fallible_names: BTreeSet<String>) -> Opt
 }
 
 /// Describes the operation at a position, unless it cannot fail.
-fn fallible_operation(words: &Words<'_>, position: usize) -> Option<String> {
+fn fallible_operation(
+    words: &Words<'_>,
+    position: usize,
+    parameter_bytes_max: usize,
+) -> Option<String> {
     let word = &words.0[position];
     let text = word.token.text.to_ascii_uppercase();
-    let is_short_string = |distance, bytes_max| {
-        let token = words.near(position, distance).filter(|it| it.kind == TokenKind::String);
-        token.is_some_and(|it| it.text.len() <= bytes_max + 2)
-            && !words.has(position, distance + 1, ".")
+    let is_in_short_pattern = |distance: usize| {
+        let length = short_pattern_length(words, position - distance, parameter_bytes_max);
+        length.is_some_and(|length| distance <= length.unsigned_abs())
     };
     let is_integer =
         |distance| words.near(position, distance).is_some_and(|it| it.text.parse::<u32>().is_ok());
     match text.as_str() {
-        "||" | "->" | "->>" | "REGEXP" | "MATCH" | "OVER" => return Some(text),
-        "LIKE" | "GLOB" if !is_short_string(1, PATTERN_BYTES_MAX) => {
-            return Some(format!("{text} with a pattern that is not a short literal"));
+        "||" => {
+            let mut distances = 1..=position.min(PATTERN_TOKENS_MAX.unsigned_abs());
+            return (!distances.any(is_in_short_pattern)).then_some(text);
+        }
+        "->" | "->>" | "REGEXP" | "MATCH" | "OVER" => return Some(text),
+        "LIKE" | "GLOB" if !is_in_short_pattern(0) => {
+            return Some(format!(
+                "{text} with a computed pattern, or beside a value of over {PATTERN_BYTES_MAX} bytes,"
+            ));
         }
         "ESCAPE" => {
-            let is_character = is_short_string(1, 1) && !words.has(position, 1, "''");
+            let is_character =
+                is_short_string(words, position, 1, 1) && !words.has(position, 1, "''");
             let is_alone = words
                 .near(position, 2)
                 .is_none_or(|it| it.kind != TokenKind::Operator || it.text == ",");
@@ -234,6 +254,47 @@ fn fallible_operation(words: &Words<'_>, position: usize) -> Option<String> {
         || is_late_sum
         || words.has(position, -1, "as into with");
     (words.has(position, 1, "(") && !is_harmless).then(|| format!("{name}()"))
+}
+
+/// The number of tokens in the pattern of a `LIKE` or `GLOB` at a position, if it only joins short
+/// literals and parameters, as in `'%' || lower(?) || '%'`.
+fn short_pattern_length(
+    words: &Words<'_>,
+    position: usize,
+    parameter_bytes_max: usize,
+) -> Option<isize> {
+    if !words.has(position, 0, "like glob") {
+        return None;
+    }
+    let is_short = |distance| {
+        let is_parameter =
+            words.near(position, distance).is_some_and(|it| it.kind == TokenKind::Variable);
+        (is_parameter && parameter_bytes_max <= PATTERN_BYTES_MAX)
+            || is_short_string(words, position, distance, PATTERN_BYTES_MAX)
+    };
+
+    let mut length = 0;
+    while length < PATTERN_TOKENS_MAX {
+        let changes_case = words.has(position, length + 1, "lower upper")
+            && words.has(position, length + 2, "(")
+            && words.has(position, length + 4, ")");
+        if !is_short(length + if changes_case { 3 } else { 1 }) {
+            return None;
+        }
+        length += if changes_case { 4 } else { 1 };
+        if !words.has(position, length + 1, "||") {
+            return Some(length);
+        }
+        length += 1;
+    }
+    None
+}
+
+/// Whether the token at a distance from a position is a string of limited length, and not the name of a table.
+fn is_short_string(words: &Words<'_>, position: usize, distance: isize, bytes_max: usize) -> bool {
+    let token = words.near(position, distance).filter(|it| it.kind == TokenKind::String);
+    token.is_some_and(|it| it.text.len() <= bytes_max + 2)
+        && !words.has(position, distance + 1, ".")
 }
 
 /// The positions of a view's columns that can fail; `None` if any may.

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     entry::SessionState,
-    grants::{Catalog, SchemaNames},
+    grants::{Catalog, CheckedText, SchemaNames},
     memory::{Account, Charge},
 };
 
@@ -24,7 +24,7 @@ impl Readers {
         &self,
         grants: &Arc<TableGrants>,
         session: Option<SessionState>,
-        texts: impl IntoIterator<Item = &'a str>,
+        texts: impl IntoIterator<Item = impl Into<CheckedText<'a>>>,
     ) -> Result<(), QueryError> {
         let catalog = self.committed_catalog().map_err(|error| match error {
             PageReadError::Interrupted => QueryError::Closed,

@@ -56,9 +56,8 @@ impl Reader {
         sink: &mut dyn ResultSink,
     ) -> Result<(), QueryError> {
         let Some(grants) = query.rights.grants() else { return self.run_all(query, sink) };
-        let texts = query.statements.iter().map(|statement| statement.sql.as_str());
         let verdict = match self.catalog.pin(&self.connection, checker) {
-            Ok(catalog) => checker.check(&catalog, grants, query.session, texts),
+            Ok(catalog) => checker.check(&catalog, grants, query.session, query.statements),
             Err(error) => Err(self.control.explain(error)),
         };
 

@@ -41,7 +41,7 @@ use rq_sql::{
     classify::{Kind, kind},
     grants::TableGrants,
 };
-use rq_sqlite::{CancelFlag, Query, QueryEnd, QueryError, ReadOrWrite, Readers};
+use rq_sqlite::{CancelFlag, CheckedText, Query, QueryEnd, QueryError, ReadOrWrite, Readers};
 use rq_storage::Execution;
 use tokio::sync::SemaphorePermit;
 
@@ -155,8 +155,14 @@ impl Reads {
     ) -> Result<(), Error> {
         let readers = self.state.engine.readers.clone();
         let grants = Arc::clone(grants);
-        let texts: Vec<_> = statements.iter().map(|statement| statement.sql.clone()).collect();
-        let work = move || readers.check(&grants, None, texts.iter().map(String::as_str));
+        // The parameters may be large, and only their lengths matter.
+        let texts = statements.iter().map(CheckedText::from);
+        let texts: Vec<_> = texts.map(|it| (it.sql.to_owned(), it.parameter_bytes_max)).collect();
+        let work = move || {
+            let texts =
+                texts.iter().map(|(sql, bytes)| CheckedText { sql, parameter_bytes_max: *bytes });
+            readers.check(&grants, None, texts)
+        };
 
         let task = self.admission.read(None, None, || work).await?;
         task.await.map_err(|_| Error::ShuttingDown)?.map_err(read_error)

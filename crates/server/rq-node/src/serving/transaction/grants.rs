@@ -9,7 +9,7 @@ use rq_sql::{
     access::{Access, access},
     classify::{Kind, kind},
 };
-use rq_sqlite::{QueryError, Readers, SessionState, Transcript};
+use rq_sqlite::{CheckedText, QueryError, Readers, SessionState, Transcript};
 
 use super::{
     error::{self, SessionError},
@@ -25,12 +25,12 @@ pub(super) fn check_action(
     action: &Action,
 ) -> Result<(), SessionError> {
     let Some(grants) = rights.grants() else { return Ok(()) };
-    let sql = match action {
-        Action::Run(step) => &step.statement.sql,
-        Action::Describe(sql) => sql,
+    let text = match action {
+        Action::Run(step) => CheckedText::from(&step.statement),
+        Action::Describe(sql) => CheckedText::from(sql.as_str()),
         Action::Lock | Action::Commit => return Ok(()),
     };
-    readers.check(grants, Some(session), [sql.as_str()]).map_err(|error| match error {
+    readers.check(grants, Some(session), [text]).map_err(|error| match error {
         QueryError::Refused(error) => SessionError::statement(error.kind, error.message),
         error => read_error(error).into(),
     })
@@ -53,7 +53,7 @@ pub(super) fn check_transcript(
             Access::Write => false,
         };
         let is_covered = grants.has_query && is_read;
-        (!is_covered).then_some(sql)
+        (!is_covered).then_some(&record.step.statement)
     });
     readers.check(grants, Some(transcript.session), texts).map_err(|error| match error {
         QueryError::Refused(error) => error::no_longer_allowed(&error.message),

@@ -113,8 +113,7 @@ pub(super) fn check(
     grants: &Arc<TableGrants>,
 ) -> Result<(), Error> {
     let session = if let Mode::Session(state) = request.mode { Some(state) } else { None };
-    let texts = request.statements.iter().map(|statement| statement.sql.as_str());
-    readers.check(grants, session, texts).map_err(read_error)
+    readers.check(grants, session, &request.statements).map_err(read_error)
 }
 
 /// Whether any of some unchecked statements may change the schema.
