@@ -423,4 +423,33 @@ fn keys_are_compared_with_all_their_bytes() {
         node.execute(&format!(r#"["DELETE FROM people WHERE name = {name}"]"#));
         desk.ok(&plan("names"));
     }
+
+    // In UTF-16, the same names have other bytes.
+    node.execute(
+        r#"["DELETE FROM people WHERE name <> 'Zoë'; DELETE FROM names WHERE name <> 'Zoë'"]"#,
+    );
+    desk.ok(
+        "sqlite3 utf16.db \"PRAGMA encoding = 'UTF-16'; CREATE TABLE names(name TEXT PRIMARY KEY);
+             INSERT INTO names VALUES ('Zo' || char(235))\"",
+    );
+    desk.ok("rqctl restore plan utf16.db --table names");
+}
+
+#[test]
+fn an_orphan_is_found_among_many_removed_rows() {
+    let (desk, node) = backed_up(
+        "CREATE TABLE users(name TEXT PRIMARY KEY); CREATE TABLE documents(owner REFERENCES users)",
+    );
+    // These fill exactly three pages, and the first two make a full search for children.
+    node.execute(
+        r#"["WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 15000) INSERT INTO users SELECT format('%080d', i) FROM n"]"#,
+    );
+    let plan = "rqctl restore plan before.db --table users";
+    desk.ok(plan);
+    for user in [1, 15000] {
+        node.execute(&format!(
+            r#"["DELETE FROM documents; INSERT INTO documents VALUES (format('%080d', {user}))"]"#
+        ));
+        desk.expect(plan, 11, "rows of documents without their parent in users");
+    }
 }

@@ -16,6 +16,9 @@ use rq_terminal::{
 /// How many keys one query compares.
 const PAGE_KEYS: usize = 5000;
 
+/// The size of the removed keys whose children one query seeks. Each such query scans the child table.
+const REMOVED_KEY_BYTES: usize = 512 << 10;
+
 /// Lists each column of each foreign key.
 const FOREIGN_KEYS: &str = r#"SELECT child.name, CAST(key.id AS TEXT), key."table", key."from", ifnull(key."to", '')
     FROM sqlite_schema AS child, pragma_foreign_key_list(child.name) AS key
@@ -53,6 +56,8 @@ struct KeyComparison<'a> {
     cluster: Database<'a>,
     source_keys: Vec<ForeignKey>,
     cluster_keys: Vec<ForeignKey>,
+    /// Whether the bytes of a text mean the same in both. The source may be in UTF-16.
+    has_same_encoding: bool,
 }
 
 impl fmt::Display for ForeignKey {
@@ -75,6 +80,7 @@ impl NewOrphans {
             cluster,
             source_keys: source.foreign_keys().await?,
             cluster_keys: cluster.foreign_keys().await?,
+            has_same_encoding: source.rows("PRAGMA encoding").await? == [["UTF-8"]],
         };
         let keys = comparison.violated_keys(tables).await?;
         let related_tables = comparison.related_tables(tables, keys.clone()).await?;
@@ -160,34 +166,44 @@ impl KeyComparison<'_> {
         let is_restored = key.has_parent(self.source.parent_columns(key).await?.as_deref());
         let (parent, child) = (quote_identifier(&key.parent), quote_identifier(&key.child));
         let columns = qualified("parent", &columns);
-        let (list, literal, is_set) = (columns.join(", "), literals(&columns), not_null(&columns));
+        let list = columns.join(", ");
+        let literal = self.literals(&columns);
+        let is_set = not_null(&columns);
         let references = equalities(&columns, &qualified("+child", &key.from));
-        let wanted = wanted_columns(columns.len());
+        let wanted = self.literals(&wanted_columns(columns.len()));
 
         let mut after_last = String::new();
+        let mut removed = Vec::new();
         loop {
+            // Find the keys of the next page that the source lacks.
             let sql = format!(
                 "SELECT {literal} FROM {parent} AS parent WHERE {is_set}{after_last} ORDER BY {list} LIMIT {PAGE_KEYS}"
             );
             let page = self.cluster.rows(&sql).await?.concat();
-            let Some(last) = page.last() else { return Ok(false) };
-            after_last = format!(" AND ({list}) > ({last})");
-
-            let sql = format!(
-                "SELECT {} FROM (VALUES ({})) AS wanted WHERE NOT {is_restored}",
-                literals(&wanted),
-                page.join("), (")
-            );
-            let removed = self.source.rows(&sql).await?.concat();
-            let sql = format!(
-                "SELECT '' FROM {child} AS child CROSS JOIN {parent} AS parent
-                 WHERE {references} AND ({list}) IN (VALUES ({})) LIMIT 1",
-                removed.join("), (")
-            );
-            if !removed.is_empty() && !self.cluster.rows(&sql).await?.is_empty() {
-                return Ok(true);
+            if let Some(last) = page.last() {
+                after_last = format!(" AND ({list}) > ({last})");
+                let sql = format!(
+                    "SELECT {wanted} FROM (VALUES ({})) AS wanted WHERE NOT {is_restored}",
+                    page.join("), (")
+                );
+                removed.extend(self.source.rows(&sql).await?.concat());
             }
-            if page.len() < PAGE_KEYS {
+
+            // Seek their children together with those of earlier pages.
+            let is_last = page.len() < PAGE_KEYS;
+            let removed_bytes: usize = removed.iter().map(String::len).sum();
+            if !removed.is_empty() && (is_last || removed_bytes >= REMOVED_KEY_BYTES) {
+                let sql = format!(
+                    "SELECT '' FROM {child} AS child CROSS JOIN {parent} AS parent
+                     WHERE {references} AND ({list}) IN (VALUES ({})) LIMIT 1",
+                    removed.join("), (")
+                );
+                if !self.cluster.rows(&sql).await?.is_empty() {
+                    return Ok(true);
+                }
+                removed.clear();
+            }
+            if is_last {
                 return Ok(false);
             }
         }
@@ -224,7 +240,7 @@ impl KeyComparison<'_> {
                  FROM (SELECT {}, count(*) AS amount FROM {child} AS child WHERE {} GROUP BY {}) AS wanted
                  WHERE {is_candidate})
              GROUP BY page",
-            literals(&wanted),
+            self.literals(&wanted),
             Vec::from_iter(named).join(", "),
             not_null(&from),
             from.join(", ")
@@ -236,6 +252,25 @@ impl KeyComparison<'_> {
             }
         }
         Ok(false)
+    }
+
+    /// The expression for the values as SQL literals, separated by commas.
+    fn literals(&self, values: &[String]) -> String {
+        let literal = |value| {
+            if !self.has_same_encoding {
+                return format!("quote({value})");
+            }
+
+            // `quote` would lose what follows a NUL, and a response the bytes that are not UTF-8. Unlike a cast, the
+            // concatenation gives the text no affinity.
+            let bytes = format!("CAST({value} AS BLOB)");
+            let is_unusual =
+                format!("{value} GLOB '*[^ -~]*' OR length({value}) < length({bytes})");
+            format!(
+                "iif(typeof({value}) = 'text' AND ({is_unusual}), quote({bytes}) || '||''''', quote({value}))"
+            )
+        };
+        Vec::from_iter(values.iter().map(literal)).join(" || ',' || ")
     }
 }
 
@@ -328,19 +363,6 @@ fn qualified(table: &str, columns: &[String]) -> Vec<String> {
 /// The first columns of a `VALUES` clause with the alias `wanted`.
 fn wanted_columns(count: usize) -> Vec<String> {
     (1..=count).map(|number| format!("wanted.column{number}")).collect()
-}
-
-/// The expression for the values as SQL literals, separated by commas.
-fn literals(values: &[String]) -> String {
-    // `quote` would lose what follows a NUL, and a response the bytes that are not UTF-8. Unlike a cast, the
-    // concatenation gives the text no affinity.
-    let literal = |value| {
-        format!(
-            "iif(typeof({value}) = 'text' AND ({value} GLOB '*[^ -~]*' OR length({value}) < length(CAST({value} AS BLOB))),
-                 quote(CAST({value} AS BLOB)) || '||''''', quote({value}))"
-        )
-    };
-    Vec::from_iter(values.iter().map(literal)).join(" || ',' || ")
 }
 
 fn not_null(values: &[String]) -> String {
