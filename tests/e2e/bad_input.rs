@@ -348,7 +348,7 @@ fn statements_that_never_end() {
     let victim = NodeUnderTest::start();
     assert_eq!(
         victim.post("/db/query", &[ENDLESS]),
-        json!({"results": [{"error": "query timeout"}]})
+        json!({"results": [{"error": "query timeout", "error_v2": {"message": "query timeout"}}]})
     );
     for level in ["none", "weak", "linearizable", "strong"] {
         let response = victim.post(&format!("/db/query?level={level}"), &[ENDLESS, "SELECT 1"]);

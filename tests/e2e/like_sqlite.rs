@@ -391,5 +391,6 @@ fn an_index_with_an_unknown_collation_fails_optimize_and_not_the_node() {
         "UPDATE sqlite_schema SET sql = 'CREATE TABLE t (a COLLATE LOCALIZED)' WHERE name = 't'";
     assert!(!survived(&node, &["PRAGMA writable_schema = ON", localize]).contains("error"));
     let response = survived(&node, &["PRAGMA optimize"]);
-    assert_eq!(response, r#"{"results":[{"error":"no such collation sequence: LOCALIZED"}]}"#);
+    let expected = r#"{"results":[{"error":"no such collation sequence: LOCALIZED","#;
+    assert!(response.starts_with(expected), "{response}");
 }

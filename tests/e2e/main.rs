@@ -129,6 +129,9 @@ mod unsafe_settings;
 /// Requests that one node relays to another.
 mod relay;
 
+/// The settings, permissions and routes that rqlite has gained since 10.2.
+mod newer_rqlite;
+
 /// Mounts and hosts of unsupported releases.
 mod unsupported_hosts;
 

@@ -137,12 +137,12 @@ fn any_node_lists_members_transfers_leadership_and_removes_members() {
     // The request is also forwarded without `wait`.
     assert_eq!(hand_over(&nodes[0], "/leader", r#"{"id":"2"}"#).status, 200);
     leader_is(&nodes, "2");
-    for (body, message) in [
-        (r#"{"id":"2"}"#, "stepdown: cannot step down to the current Leader\n"),
-        (r#"{"id":"9"}"#, "stepdown: node not found in cluster\n"),
+    for (body, status, message) in [
+        (r#"{"id":"2"}"#, 500, "cannot step down to the current Leader"),
+        (r#"{"id":"9"}"#, 404, "node not found in cluster"),
     ] {
         let refused = hand_over(&nodes[0], "/leader", body);
-        assert_eq!((refused.status, refused.text()), (500, message.to_owned()));
+        assert_eq!((refused.status, refused.json()), (status, json!({ "error": message })));
     }
     let away = hand_over(&nodes[0], "/leader?wait&redirect", "{}");
     assert_eq!(away.status, 301);

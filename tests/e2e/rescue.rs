@@ -158,7 +158,7 @@ fn voter_changes_persist() {
     assert_eq!((&status["nodes"][0]["role"], &status["voters"]), (&json!("replica"), &json!(2)));
     nodes[0].execute(r#"["CREATE TABLE t (a)"]"#);
     let response = nodes[1].post("/demote", r#"{"id":"9"}"#);
-    assert_eq!((response.status, response.text().contains("not in the cluster")), (500, true));
+    assert_eq!((response.status, response.text().contains("not found in cluster")), (404, true));
     assert_eq!(nodes[1].post("/demote", "3").status, 400);
 }
 

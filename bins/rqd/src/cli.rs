@@ -4,7 +4,7 @@
 //! combinations of flags. A flag's type is given by its value name (`bool`, `string`, `int`, `uint`, `size`, `duration`),
 //! and its position in the help by [`TOPICS`].
 //!
-//! The 68 flags in this file are rqlited's, and keep its names, syntax and defaults. Additional flags are in [`own`].
+//! The flags in this file are rqlited's, and keep its names and syntax. Additional flags are in [`own`].
 
 mod manual;
 mod own;
@@ -92,6 +92,17 @@ pub struct Cli {
     pub args: Vec<OsString>,
 }
 
+impl Cli {
+    /// The interval between metric exports, and the name of the flag that has set it.
+    pub(crate) fn otlp_interval(&self) -> (&'static str, GoDuration) {
+        if self.own.explicit.contains("otlp-interval") {
+            ("otlp-interval", self.otlp.otlp_interval)
+        } else {
+            ("otlp-metrics-interval", self.otlp.otlp_metrics_interval)
+        }
+    }
+}
+
 /// Returns the definition as a clap command.
 pub fn command() -> clap::Command {
     Cli::command().mut_args(|flag| {
@@ -170,6 +181,9 @@ pub struct HttpFlags {
     /// Common name (CN) that client certificates must have. Requires -http-verify-client
     #[arg(long, value_name = "string", default_value = "")]
     pub http_verify_common_name: String,
+    /// Accepted for compatibility with rqlite; has no effect: no profiles are served
+    #[arg(long, value_name = "bool", default_value = "false")]
+    pub http_pprof: Switch,
 }
 
 /// Connections between nodes.
@@ -209,6 +223,9 @@ pub struct InternodeFlags {
     /// Compress the snapshots that are sent to new or lagging nodes
     #[arg(long, value_name = "bool", default_value = "false")]
     pub compress_snap_transport: Switch,
+    /// Accepted for compatibility with rqlite; has no effect. See -limit-body-bytes
+    #[arg(long, value_name = "int", default_value = "1073741824", value_parser = parse_int, allow_hyphen_values = true)]
+    pub node_max_request_size: i64,
 }
 
 /// Joining, bootstrapping and discovery.
@@ -270,6 +287,10 @@ pub struct SqliteFlags {
     /// the same on all nodes
     #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::AnyPath)]
     pub extensions_path: String,
+    /// Log statements with their values: stderr for all of them, or a JSON file or inline JSON with a
+    /// threshold; see rqctl manual operation. -log-slow logs no values
+    #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::FilePath)]
+    pub query_log: String,
 }
 
 /// Raft.
@@ -336,6 +357,10 @@ pub struct QueueFlags {
     /// Run each batch of queued requests in one transaction
     #[arg(long, value_name = "bool", default_value = "false")]
     pub write_queue_tx: Switch,
+    /// Accepted for compatibility with rqlite; has no effect. A batch is retried for as long as it can
+    /// succeed
+    #[arg(long, value_name = "int", default_value = "1", value_parser = parse_int, allow_hyphen_values = true)]
+    pub write_queue_retry: i64,
 }
 
 /// Authentication, backups and change data capture.
@@ -357,6 +382,9 @@ pub struct ServiceFlags {
     /// leader sends them, so set it on all nodes
     #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::FilePath)]
     pub cdc_config: String,
+    /// Accepted for compatibility with rqlite; has no effect. Nodes use the -join-as user for CDC
+    #[arg(long, value_name = "string", default_value = "")]
+    pub cdc_as: String,
 }
 
 /// Metrics over OTLP.
@@ -366,6 +394,9 @@ pub struct OtlpFlags {
     #[arg(long, value_name = "string", default_value = "")]
     pub otlp_endpoint: String,
     /// Interval between metric exports
+    #[arg(long, value_name = "duration", default_value = "30s", overrides_with = "otlp_interval")]
+    pub otlp_metrics_interval: GoDuration,
+    /// Another name for -otlp-metrics-interval
     #[arg(long, value_name = "duration", default_value = "30s")]
     pub otlp_interval: GoDuration,
     /// Connect to the collector without TLS

@@ -12,6 +12,7 @@ mod limits;
 mod memory;
 mod profiles;
 mod rules;
+mod slow_log;
 mod timing;
 
 use std::{
@@ -35,7 +36,7 @@ pub use limits::Limits;
 pub use timing::RaftTiming;
 
 use crate::{
-    cli::{Cli, OtlpFlags, QueueFlags, SqliteFlags, variables::HTTP_ALLOW_HOST},
+    cli::{Cli, QueueFlags, SqliteFlags, variables::HTTP_ALLOW_HOST},
     goflag::GoDuration,
 };
 
@@ -182,8 +183,8 @@ pub struct LogConfig {
     pub level: LogLevel,
     /// The minimum level of Raft's messages.
     pub raft_level: LogLevel,
-    /// Statements that take longer are logged; zero logs none.
-    pub slow_statement: Duration,
+    /// Which statements are logged.
+    pub slow: rq_node::SlowLog,
 }
 
 /// Why a command line cannot be run. The process exits with 1.
@@ -255,7 +256,7 @@ impl Config {
                 .map(|list| list.split(',').map(PathBuf::from).collect())
                 .unwrap_or_default(),
             deterministic_functions: deterministic_functions(cli),
-            metrics: metrics(&cli.otlp)?,
+            metrics: metrics(cli)?,
             heartbeat: heartbeat(&cli.own.heartbeat_url)?,
             changes_to: given(&cli.services.cdc_config),
             record_changes: cli.own.record_changes.0,
@@ -371,7 +372,9 @@ fn heartbeat(url: &str) -> Result<Option<rq_outbound::Heartbeat>, ConfigError> {
     heartbeat.map_err(|reason| ConfigError::fatal(format!("-heartbeat-url: {reason}")))
 }
 
-fn metrics(flags: &OtlpFlags) -> Result<Option<MetricsConfig>, ConfigError> {
+fn metrics(cli: &Cli) -> Result<Option<MetricsConfig>, ConfigError> {
+    let flags = &cli.otlp;
+    let (interval_flag, interval) = cli.otlp_interval();
     let Some(endpoint) = given(&flags.otlp_endpoint) else { return Ok(None) };
     let tls = rq_otlp::TlsFiles {
         ca_cert_file: flags.otlp_ca_cert.clone(),
@@ -382,7 +385,7 @@ fn metrics(flags: &OtlpFlags) -> Result<Option<MetricsConfig>, ConfigError> {
     };
     Ok(Some(MetricsConfig {
         endpoint,
-        interval: non_negative("otlp-interval", flags.otlp_interval)?,
+        interval: non_negative(interval_flag, interval)?,
         tls: (!flags.otlp_insecure.0).then_some(tls),
     }))
 }
@@ -432,9 +435,9 @@ fn log(cli: &Cli) -> Result<LogConfig, ConfigError> {
         // An unknown level means INFO, as in rqlite.
         _ => LogLevel::Info,
     };
-    let slow_statement = non_negative("log-slow", cli.own.log_slow)?;
+    let slow = slow_log::check(cli)?;
     let (format, level) = (cli.own.log_format, cli.own.log_level);
-    Ok(LogConfig { format, level, raft_level, slow_statement })
+    Ok(LogConfig { format, level, raft_level, slow })
 }
 
 /// Returns a flag's value, or `None` if it is empty.

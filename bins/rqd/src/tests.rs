@@ -61,7 +61,7 @@ fn the_version_is_printed_without_validating_other_flags() {
 
 /// Name, kind and default of each of rqlited's flags, as its contract lists them. An empty
 /// default is a zero.
-const UPSTREAM: [(&str, &str, &str); 68] = [
+const UPSTREAM: [(&str, &str, &str); 74] = [
     ("auth", "string", ""),
     ("auto-backup", "string", ""),
     ("auto-optimize-int", "duration", "24h"),
@@ -69,6 +69,7 @@ const UPSTREAM: [(&str, &str, &str); 68] = [
     ("auto-vacuum-int", "duration", ""),
     ("bootstrap-expect", "int", ""),
     ("bootstrap-expect-timeout", "duration", "120s"),
+    ("cdc-as", "string", ""),
     ("cdc-config", "string", ""),
     ("cluster-connect-timeout", "duration", "30s"),
     ("compress-snap-transport", "bool", ""),
@@ -85,6 +86,7 @@ const UPSTREAM: [(&str, &str, &str); 68] = [
     ("http-ca-cert", "string", ""),
     ("http-cert", "string", ""),
     ("http-key", "string", ""),
+    ("http-pprof", "bool", ""),
     ("http-verify-client", "bool", ""),
     ("http-verify-common-name", "string", ""),
     ("join", "string", ""),
@@ -96,6 +98,7 @@ const UPSTREAM: [(&str, &str, &str); 68] = [
     ("node-cert", "string", ""),
     ("node-id", "string", ""),
     ("node-key", "string", ""),
+    ("node-max-request-size", "int", "1073741824"),
     ("node-no-verify", "bool", ""),
     ("node-verify-client", "bool", ""),
     ("node-verify-common-name", "string", ""),
@@ -106,7 +109,9 @@ const UPSTREAM: [(&str, &str, &str); 68] = [
     ("otlp-insecure", "bool", ""),
     ("otlp-interval", "duration", "30s"),
     ("otlp-key", "string", ""),
+    ("otlp-metrics-interval", "duration", "30s"),
     ("otlp-no-verify", "bool", ""),
+    ("query-log", "string", ""),
     ("raft-addr", "string", "localhost:4002"),
     ("raft-adv-addr", "string", ""),
     ("raft-apply-timeout", "duration", "10s"),
@@ -122,6 +127,7 @@ const UPSTREAM: [(&str, &str, &str); 68] = [
     ("raft-remove-shutdown", "bool", ""),
     ("raft-shutdown-stepdown", "bool", "true"),
     ("raft-snap", "uint", "8192"),
+    // rqlited has since changed this default to 5s.
     ("raft-snap-int", "duration", "10s"),
     // In rqlited this flag is a uint with the default 4194304. A size flag accepts every uint.
     ("raft-snap-wal-size", "size", "4MiB"),
@@ -129,6 +135,7 @@ const UPSTREAM: [(&str, &str, &str); 68] = [
     ("version", "bool", ""),
     ("write-queue-batch-size", "int", "128"),
     ("write-queue-capacity", "int", "1024"),
+    ("write-queue-retry", "int", "1"),
     ("write-queue-timeout", "duration", "50ms"),
     ("write-queue-tx", "bool", ""),
 ];

@@ -226,7 +226,7 @@ pub struct OwnFlags {
     /// Raft log size that triggers a snapshot, regardless of -raft-snap
     #[arg(long, value_name = "size", default_value = "256MiB", value_parser = parse_size)]
     pub limit_log_bytes: u64,
-    /// Fail a response that contains an infinite number, as rqlited does, instead of returning null
+    /// Fail a response that contains an infinite number with status 500, instead of returning "Infinity"
     #[arg(long, value_name = "bool", default_value = "false")]
     pub compat_strict_infinity: Switch,
 }

@@ -99,9 +99,11 @@ pub const TOPICS: &[(&str, &[&str])] = &[
             "log-level",
             "log-format",
             "log-slow",
+            "query-log",
             "raft-log-level",
             "heartbeat-url",
             "otlp-endpoint",
+            "otlp-metrics-interval",
             "otlp-interval",
             "otlp-insecure",
             "otlp-ca-cert",
@@ -189,7 +191,17 @@ pub const TOPICS: &[(&str, &[&str])] = &[
     ),
     (
         "Diagnostics and compatibility",
-        &["inspect", "compat-strict-infinity", "cpu-profile", "mem-profile", "trace-profile"],
+        &[
+            "inspect",
+            "compat-strict-infinity",
+            "cpu-profile",
+            "mem-profile",
+            "trace-profile",
+            "http-pprof",
+            "node-max-request-size",
+            "write-queue-retry",
+            "cdc-as",
+        ],
     ),
 ];
 

@@ -153,8 +153,9 @@ pub(crate) fn otlp(cli: &Cli) -> Result<(), ConfigError> {
     if HostPort::parse(&endpoint).is_none() {
         return Err(ConfigError::fatal("-otlp-endpoint is not a valid address"));
     }
-    if flags.otlp_interval <= GoDuration::default() {
-        return Err(ConfigError::fatal("-otlp-interval must be greater than zero"));
+    let (flag, interval) = cli.otlp_interval();
+    if interval <= GoDuration::default() {
+        return Err(ConfigError::fatal(format!("-{flag} must be greater than zero")));
     }
     pair("otlp-cert", &flags.otlp_cert, "otlp-key", &flags.otlp_key)?;
     if flags.otlp_insecure.0 && tls_options {

@@ -69,7 +69,7 @@ fn without_flags_everything_has_its_default() {
         format: LogFormat::Text,
         level: LogLevel::Info,
         raft_level: LogLevel::Warn,
-        slow_statement: Duration::ZERO,
+        slow: rq_node::SlowLog::default(),
     };
     assert_eq!(config.log, log);
     assert!(config.warnings.is_empty());
@@ -511,5 +511,33 @@ fn out_of_range_numbers_are_rejected() {
         (&["-limit-idle-time=-1s"], "-limit-idle-time must not be negative"),
     ] {
         assert_eq!(problem(args), format!("fatal: {expected}"), "{args:?}");
+    }
+}
+
+#[test]
+fn the_last_name_of_the_otlp_interval_wins() {
+    for (args, seconds) in [
+        (&[][..], 30),
+        (&["-otlp-metrics-interval=5s"], 5),
+        (&["-otlp-metrics-interval=5s", "-otlp-interval=7s"], 7),
+        (&["-otlp-interval=7s", "-otlp-metrics-interval=5s"], 5),
+    ] {
+        let metrics = config(&[&["-otlp-endpoint=c:1"], args].concat()).metrics.unwrap();
+        assert_eq!(metrics.interval, Duration::from_secs(seconds), "{args:?}");
+    }
+    let zero = problem(&["-otlp-endpoint=c:1", "-otlp-metrics-interval=0"]);
+    assert!(zero.contains("-otlp-metrics-interval must be greater than zero"), "{zero}");
+}
+
+#[test]
+fn the_query_log_has_a_default_threshold_and_refuses_invalid_settings() {
+    assert_eq!(config(&["-query-log={}"]).log.slow.values_from, Some(Duration::from_secs(1)));
+    for (value, expected) in [
+        ("absent.json", "absent.json"),
+        (r#"{"min_duration": -1}"#, "min_duration"),
+        (r#"{"no_expanded_sq": true}"#, "no_expanded_sq"),
+    ] {
+        let problem = problem(&["-query-log", value]);
+        assert!(problem.contains("-query-log") && problem.contains(expected), "{problem}");
     }
 }

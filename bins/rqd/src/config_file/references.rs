@@ -78,7 +78,7 @@ impl References<'_> {
         if lacks_slash || rq_blob::is_mistyped_url(text) {
             return Err("a URL has two slashes, as in s3://BUCKET/PREFIX".to_owned());
         }
-        let is_path = !["", "stdout"].contains(&text)
+        let is_path = !["", "stdout", "stderr"].contains(&text)
             && !text.contains("://")
             && !is_age_key(text)
             && !text.trim_start().starts_with('{');

@@ -111,7 +111,7 @@ fn the_command_line_wins_over_the_file() {
     let config = prepare(&directory, &["-fk=false", "-node-id", "b", "/elsewhere"]).unwrap();
     assert_eq!(config.data_directory, Path::new("/elsewhere"));
     assert_eq!((config.sqlite.foreign_keys, config.node_id.as_deref()), (false, Some("b")));
-    assert_eq!(config.log.slow_statement, Duration::from_secs(2));
+    assert_eq!(config.log.slow.shapes_from, Some(Duration::from_secs(2)));
     assert!(prepare(&self::directory(""), &[]).unwrap_err().text.contains("set data-dir in "));
 }
 

@@ -10,7 +10,7 @@ use super::cluster::Internode;
 use crate::{config::Config, version};
 
 /// The version of rqlite's API that is implemented.
-pub(super) const API_VERSION: &str = "v10.2.7";
+pub(super) const API_VERSION: &str = "v10.11.2";
 
 /// The maximum size of a write: its entry must fit into the log.
 const WRITE_BYTES_MAX: usize = 512 << 20;
@@ -136,7 +136,7 @@ pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Opti
             compress: config.internode.compress,
             bytes_per_second: limits.transfer_rate,
         },
-        slow_statement: config.log.slow_statement,
+        slow_log: config.log.slow,
         recording: recording(config),
         foreign_keys: config.sqlite.foreign_keys,
         readers_max: config.sqlite.read_connections_max,

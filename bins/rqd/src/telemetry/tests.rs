@@ -45,7 +45,7 @@ fn logged(form: LogFormat, level: LogLevel, raft_level: LogLevel, act: fn()) -> 
             format: form,
             level,
             raft_level,
-            slow_statement: Duration::ZERO,
+            slow: rq_node::SlowLog::default(),
         }));
     tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), act);
     let bytes = sink.0.lock().unwrap().clone();

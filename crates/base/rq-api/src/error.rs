@@ -92,7 +92,7 @@ codes! {
     Cancelled "cancelled" 200 NotDone true
         "The read was cancelled: the client disconnected, or the read was blocking a checkpoint."
     ValueNotRepresentable "value_not_representable" 200 Unknown false
-        "A value cannot be represented in JSON: an infinite number, which is returned as null. A write has still taken effect."
+        "A value cannot be represented in JSON: an infinite number under -compat-strict-infinity, or bytes that are not UTF-8 in a column that was already sent as text. A write has still taken effect."
     TransactionMisuse "transaction_misuse" 200 NotDone false
         "BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE was used out of place, or a transaction was left open."
     TooBig "too_big" 200 NotDone false
@@ -141,7 +141,7 @@ codes! {
         "The write was proposed, but its outcome is unknown: leadership or the connection was lost. Check with a read at level strong before retrying it."
     ForwardFailed "forward_failed" 200 NotDone true
         "The request could not be forwarded to the leader; nothing of it was sent."
-    Membership "membership" 500 [409 421] NotDone false
+    Membership "membership" 500 [404 409 421] NotDone false
         "The membership of the cluster cannot be changed in this way; the message says why."
     NotArchived "not_archived" 202 Unknown false
         "The write is done, but it was not in the archive within the client's timeout. Do not repeat it."

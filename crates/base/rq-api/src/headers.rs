@@ -24,6 +24,8 @@ pub const DAMAGED: &str = "x-rq-damaged";
 pub const WRITE: &str = "x-rq-write";
 /// The ID of the cluster that a backup or a list of members is from, or for which a relayed request is meant.
 pub const CLUSTER: &str = "x-rq-cluster";
+/// The trailer in which rqlite reports that a backup has failed after its first byte.
+pub const STREAM_ERROR: &str = "x-stream-error";
 /// The SHA-256 of a backup; a trailer if it is not known before.
 pub const SHA256: &str = "x-rq-sha256";
 /// With the value 1 in a request, strings are never interpreted as BLOBs, and each failed result has an error code.

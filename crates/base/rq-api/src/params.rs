@@ -346,6 +346,15 @@ impl Level {
     }
 }
 
+/// The decoded value of a parameter that [`Params`] does not hold, in a query string that [`Params::parse`] accepts.
+pub fn value(query: &str, key: &str) -> Option<String> {
+    // Most requests lack the parameter, and are not decoded again.
+    if !query.contains(key) {
+        return None;
+    }
+    Values::decode(query).ok()?.get(key).map(str::to_owned)
+}
+
 /// Whether a switch with this value is on. Python writes `False`, so the case does not matter.
 pub fn is_on(value: &str) -> bool {
     value != "0" && !value.eq_ignore_ascii_case("false")

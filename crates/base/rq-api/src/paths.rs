@@ -34,6 +34,8 @@ pub const HISTORY_FORGET: &str = "/db/history/forget";
 pub const UNDO: &str = "/db/undo";
 /// Returns free pages to the file system, one step per request.
 pub const SHRINK: &str = "/db/shrink";
+/// Refreshes the statistics of the query planner.
+pub const OPTIMIZE: &str = "/db/optimize";
 /// Shows what would be executed for a statement.
 pub const SQL: &str = "/db/sql";
 /// Starts a single node from a SQLite file.

@@ -2,8 +2,12 @@
 
 use crate::error::Code;
 
+/// The message for a node ID that no member has.
+pub const NODE_NOT_FOUND: &str = "node not found in cluster";
+
 /// The messages that have a code here.
-const MESSAGES: [(&str, Code); 9] = [
+const MESSAGES: [(&str, Code); 10] = [
+    (NODE_NOT_FOUND, Code::Membership),
     ("store not open", Code::StoreNotOpen),
     ("store not ready", Code::StoreNotReady),
     ("leader not found", Code::LeaderNotFound),

@@ -156,7 +156,7 @@ impl MemberStatus {
             term: store.raft.term,
             is_operational: store.operational.or(store.ready).unwrap_or(true),
             applied_index: store.raft.applied_index,
-            is_blank: store.open.is_object()
+            is_blank: (store.open == true || store.open.is_object())
                 && store.cluster_id.is_none()
                 && (store.raft.term, store.raft.applied_index) == (0, 0),
             database_bytes: store.sqlite3.db_size,

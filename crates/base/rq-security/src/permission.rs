@@ -18,7 +18,7 @@ pub enum Permission {
     JoinReadOnly,
     /// The same as [`Permission::JoinReadOnly`] under its newer name.
     JoinReadReplica,
-    /// Remove a node from the cluster.
+    /// Remove a node from the cluster, and promote and demote nodes.
     Remove,
     /// Change the database.
     Execute,
@@ -44,6 +44,14 @@ pub enum Permission {
     App,
     /// Mount the database for reading: read all its pages. [`Permission::Mount`] implies this.
     MountReadOnly,
+    /// Make a read replica a voter. [`Permission::Remove`] implies this.
+    Promote,
+    /// Make a voter a read replica. [`Permission::Remove`] implies this.
+    Demote,
+    /// Refresh the statistics of the query planner.
+    Optimize,
+    /// Allows nothing. It exists because rqlite's credentials files may contain it.
+    CdcHwmUpdate,
 }
 
 /// What a caller wants to do.
@@ -51,6 +59,8 @@ pub enum Permission {
 pub enum Access {
     /// Everything that a permission covers.
     Permission(Permission),
+    /// What each of these permissions covers.
+    AnyOf(&'static [Permission]),
     /// Running the application with this name: `app:NAME`, which [`Permission::App`] implies.
     App(String),
     /// Running SQL: any with all of these permissions, and otherwise what the caller's grants allow.
@@ -71,6 +81,10 @@ impl fmt::Display for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Permission(permission) => write!(f, "the permission {}", permission.name()),
+            Self::AnyOf(permissions) => {
+                let names: Vec<_> = permissions.iter().map(|it| it.name()).collect();
+                write!(f, "one of the permissions {}", names.join(", "))
+            }
             Self::App(name) => write!(f, "the permission app:{}", name.escape_default()),
             Self::Sql([Permission::Query]) => {
                 f.write_str("the permission query, or a grant such as select:TABLE")
@@ -172,6 +186,7 @@ impl Grants {
     pub(crate) fn allow(&self, access: &Access) -> bool {
         match access {
             Access::Permission(permission) => self.permissions.allow(*permission),
+            Access::AnyOf(choices) => choices.iter().any(|it| self.permissions.allow(*it)),
             Access::App(name) => {
                 self.permissions.allow(Permission::App) || self.apps.contains(name)
             }
@@ -184,7 +199,7 @@ impl Grants {
         match access {
             Access::Sql([Permission::Query]) => !self.tables.is_empty(),
             Access::Sql(_) => self.tables.can_write(),
-            Access::Permission(_) | Access::App(_) => false,
+            Access::Permission(_) | Access::AnyOf(_) | Access::App(_) => false,
         }
     }
 
@@ -210,7 +225,7 @@ impl Grants {
 
 impl Permission {
     /// Every permission, in declaration order.
-    pub const EVERY: [Self; 17] = [
+    pub const EVERY: [Self; 21] = [
         Self::All,
         Self::Join,
         Self::JoinReadOnly,
@@ -228,6 +243,10 @@ impl Permission {
         Self::Mount,
         Self::App,
         Self::MountReadOnly,
+        Self::Promote,
+        Self::Demote,
+        Self::Optimize,
+        Self::CdcHwmUpdate,
     ];
 
     /// Returns the name used in credentials files.
@@ -250,6 +269,10 @@ impl Permission {
             Self::Mount => "mount",
             Self::App => "app",
             Self::MountReadOnly => "mount-read-only",
+            Self::Promote => "promote",
+            Self::Demote => "demote",
+            Self::Optimize => "optimize",
+            Self::CdcHwmUpdate => "cdc-hwm-update",
         }
     }
 
@@ -277,6 +300,7 @@ impl Permissions {
                 Permission::JoinReadOnly => self.holds(Permission::JoinReadReplica),
                 Permission::JoinReadReplica => self.holds(Permission::JoinReadOnly),
                 Permission::MountReadOnly => self.holds(Permission::Mount),
+                Permission::Promote | Permission::Demote => self.holds(Permission::Remove),
                 _ => false,
             }
     }
@@ -320,6 +344,8 @@ mod tests {
                 let expected = held == Permission::All
                     || held == asked
                     || (held == Permission::Mount && asked == Permission::MountReadOnly)
+                    || (held == Permission::Remove
+                        && matches!(asked, Permission::Promote | Permission::Demote))
                     || (synonyms.contains(&held) && synonyms.contains(&asked));
                 assert_eq!(set.allow(asked), expected, "{held:?} held, {asked:?} asked");
             }

@@ -64,6 +64,21 @@ pub struct SqlError {
     pub message: String,
     /// How the statement was being run.
     pub origin: Origin,
+    /// SQLite's extended result code; `None` if SQLite has no such error.
+    pub sqlite_code: Option<i32>,
+}
+
+impl SqlError {
+    /// An error without a result code of SQLite.
+    pub fn new(kind: ErrorKind, message: String, origin: Origin) -> Self {
+        Self { kind, message, origin, sqlite_code: None }
+    }
+
+    /// Adds SQLite's extended result code.
+    #[must_use]
+    pub fn with_sqlite_code(self, code: i32) -> Self {
+        Self { sqlite_code: Some(code), ..self }
+    }
 }
 
 /// Why a statement failed. Stable: the error codes of the HTTP API derive from it.
@@ -207,7 +222,7 @@ impl Outcome {
             Self::Rows(rows) => match rows.replay(sink) {
                 Ok(()) => End::Rows,
                 Err(SinkError { kind, message }) => {
-                    End::Error(SqlError { kind, message, origin: Origin::Write })
+                    End::Error(SqlError::new(kind, message, Origin::Write))
                 }
             },
         };

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    Parameter, Statement,
+    Parameter, Statement, Value, ValueRef,
     frozen::unicode::is_letter,
+    literal,
     split::{has_several, statements},
     token::{TokenKind, tokens},
 };
@@ -33,6 +34,78 @@ pub fn parameters(sql: &str) -> Vec<Option<&str>> {
         }
     }
     names
+}
+
+/// The text of a statement string with its values in place of its parameters, for people to read.
+/// A parameter without a value stays as it is. What exceeds `bytes_max` is replaced by `…`.
+pub fn with_values(statement: &Statement, bytes_max: usize) -> String {
+    let sql = &statement.sql[..statement.sql.floor_char_boundary(bytes_max)];
+    let mut text = String::new();
+    let mut numbering = Numbering::default();
+    // Each statement of the string takes one value per parameter, and sees all named values.
+    let mut values = statement.parameters.as_slice();
+    for token in tokens(sql) {
+        let mut value = None;
+        if token.kind == TokenKind::Variable {
+            let position = numbering.position(token.text);
+            let own = position.and_then(|position| values.get(position));
+            let name = token.text.strip_prefix([':', '@', '$']);
+            let named = || {
+                let name = name?;
+                statement.parameters.iter().rfind(|value| name_of(value) == Some(name))
+            };
+            value = own.filter(|value| name_of(value).is_none()).or_else(named);
+        } else if token.text == ";" {
+            values = values.get(std::mem::take(&mut numbering).count..).unwrap_or_default();
+        }
+
+        match value {
+            Some(parameter) => text += &literal::readable(beginning(&parameter.value, bytes_max)),
+            None => text += token.text,
+        }
+        if text.len() > bytes_max {
+            break;
+        }
+    }
+
+    if text.len() > bytes_max || sql.len() < statement.sql.len() {
+        text.truncate(text.floor_char_boundary(bytes_max));
+        text.push('…');
+    }
+    text
+}
+
+/// Assigns positions to the parameters of one statement, as SQLite does.
+#[derive(Default)]
+struct Numbering<'a> {
+    count: usize,
+    named: BTreeMap<&'a str, usize>,
+}
+
+impl<'a> Numbering<'a> {
+    /// The position of the next parameter in the text, from 0; `None` if SQLite rejects its number.
+    fn position(&mut self, parameter: &'a str) -> Option<usize> {
+        let position = match parameter.strip_prefix('?') {
+            Some("") => self.count,
+            Some(digits) => digits.parse::<usize>().ok()?.checked_sub(1)?,
+            None => *self.named.entry(parameter).or_insert(self.count),
+        };
+        self.count = self.count.max(position + 1);
+        Some(position)
+    }
+}
+
+/// Shortens a text or a BLOB to about `bytes_max`, without splitting a character.
+fn beginning(value: &Value, bytes_max: usize) -> ValueRef<'_> {
+    match value {
+        Value::Text(text) if text.len() > bytes_max => {
+            let is_continuation = |index: &usize| text[*index] & 0xc0 == 0x80;
+            let end = (bytes_max..text.len()).take(4).find(|index| !is_continuation(index));
+            ValueRef::Text(&text[..end.unwrap_or(bytes_max)])
+        }
+        Value::Blob(blob) if blob.len() > bytes_max => ValueRef::Blob(&blob[..bytes_max]),
+        _ => value.as_ref(),
+    }
 }
 
 /// The first parameter to which the engine would bind none of the statement's values, as it is written in the SQL.

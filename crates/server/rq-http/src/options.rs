@@ -29,7 +29,7 @@ pub struct Options {
     pub build: Build,
     /// How queued writes are batched.
     pub queue: QueueOptions,
-    /// Whether an infinite number fails the whole response, as in rqlite, instead of becoming `null`.
+    /// Whether an infinite number fails the whole response, instead of becoming a string.
     pub fail_on_infinity: bool,
     /// Resource limits and timeouts.
     pub limits: Limits,
@@ -62,7 +62,7 @@ pub struct Cluster {
 /// The program's version and build information.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Build {
-    /// The API version, as reported by `X-Rqlite-Version` and `build.version`: `v10.2.7`.
+    /// The API version, as reported by `X-Rqlite-Version` and `build.version`: `v10.11.2`.
     pub api_version: String,
     /// The program's own version, as `Server: rqd/…` and `build.rq` state it.
     pub version: String,

@@ -90,6 +90,7 @@ pub use base::observe::clients::{client_address, with_client_address};
 pub use base::observe::histogram::{Histogram, Times};
 pub use base::observe::metrics::{Counter, TransactionCounters};
 pub use base::observe::shapes::StatementCounts;
+pub use base::observe::slow_log::SlowLog;
 pub use base::observe::status::{
     CounterMaps, DatabaseStatus, FollowerStatus, Impairment, Member, RaftStatus, Role,
     SettingsStatus, Status, TransferStatus,

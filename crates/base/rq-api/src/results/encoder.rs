@@ -35,8 +35,31 @@ pub struct Options {
     pub pretty: bool,
     /// Add the error code to each failing result (`X-Rq-Strict`).
     pub codes: bool,
-    /// Let an infinite number fail the whole response instead of writing `null`.
+    /// Let an infinite number fail the whole response instead of writing `"Infinity"`.
     pub fail_on_infinity: bool,
+}
+
+/// Which fields report the failure of a statement.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ErrorFields {
+    /// `error` and `error_v2`.
+    #[default]
+    Both,
+    /// Only `error`, the message.
+    V1,
+    /// Only `error_v2`, an object with the message and SQLite's result codes.
+    V2,
+}
+
+impl ErrorFields {
+    /// The fields that the parameter `errors` of a query string selects. An unknown value selects both.
+    pub fn of_query(query: &str) -> Self {
+        match crate::params::value(query, "errors") {
+            Some(value) if value.eq_ignore_ascii_case("v1") => Self::V1,
+            Some(value) if value.eq_ignore_ascii_case("v2") => Self::V2,
+            _ => Self::Both,
+        }
+    }
 }
 
 /// Limits on the size of a response. The result that would exceed them fails.
@@ -73,8 +96,8 @@ pub struct Envelope<'a> {
 pub struct Answer {
     /// The body.
     pub body: Vec<u8>,
-    /// The code of the first result that failed, or that held an infinite number. The code of an
-    /// error of the request as a whole is known to the caller.
+    /// The code of the first result that failed. The code of an error of the request as a whole is
+    /// known to the caller.
     pub code: Option<Code>,
     /// Whether a statement may have taken effect: one without an error, or with an error that does not undo it.
     pub has_effect: bool,
@@ -110,6 +133,7 @@ pub struct Results {
     options: Options,
     tags_blobs: bool,
     tags_text: bool,
+    error_fields: ErrorFields,
     limits: Limits,
     out: Vec<u8>,
     columns: Columns,
@@ -140,6 +164,9 @@ const SMALL_RESPONSE_BYTES: usize = 256;
 /// For a row larger than this, in bytes, memory is reserved exactly, and freed if the row fails.
 const LARGE_ROW_BYTES: usize = 1 << 20;
 
+/// The bits of an extended result code of SQLite that hold its primary code.
+const PRIMARY_CODE_MASK: i32 = 0xff;
+
 const OPENING: &[u8] = b"{\"results\":[";
 
 impl Results {
@@ -151,6 +178,7 @@ impl Results {
             options,
             tags_blobs: false,
             tags_text: false,
+            error_fields: ErrorFields::default(),
             limits,
             out,
             columns: Columns::default(),
@@ -185,6 +213,12 @@ impl Results {
     #[must_use]
     pub fn with_tagged_text(self, tags_text: bool) -> Self {
         Self { tags_text, ..self }
+    }
+
+    /// Sets the fields that report the failure of a statement.
+    #[must_use]
+    pub fn with_error_fields(self, error_fields: ErrorFields) -> Self {
+        Self { error_fields, ..self }
     }
 
     /// Replaces the limits: the response may grow by `bytes` from here, in any number of rows.
@@ -436,10 +470,13 @@ impl Results {
             (ValueRef::Real(real), _) if self.options.exact => {
                 json::write_exact_real(&mut self.out, real);
             }
+            // JSON has no such number.
+            (ValueRef::Real(real), _) if real.is_infinite() => {
+                self.infinity.get_or_insert(Unrepresentable { negative: real < 0.0 });
+                let text: &[u8] = if real < 0.0 { b"-Infinity" } else { b"Infinity" };
+                self.write_value(index, ValueRef::Text(text));
+            }
             (ValueRef::Real(real), _) => {
-                if real.is_infinite() && self.infinity.is_none() {
-                    self.infinity = Some(Unrepresentable { negative: real < 0.0 });
-                }
                 json::write_real(&mut self.out, real);
             }
             (ValueRef::Blob(blob), _) => {
@@ -560,20 +597,13 @@ impl Results {
             }
         }
         if self.is_split {
-            self.out.extend_from_slice(b"],\"error\":");
+            self.out.extend_from_slice(b"],");
         } else {
             self.begin_result();
             let with_rows = self.options.associative && error.origin == Origin::Read;
-            self.out.extend_from_slice(if with_rows {
-                b"{\"rows\":[],\"error\":"
-            } else {
-                b"{\"error\":"
-            });
+            self.out.extend_from_slice(if with_rows { b"{\"rows\":[]," } else { b"{" });
         }
-        json::write_string(
-            &mut self.out,
-            crate::messages::for_client(error.kind, &error.message).as_bytes(),
-        );
+        self.write_error_fields(error);
         let code = Code::from(error.kind);
         if self.options.codes {
             self.out.extend_from_slice(b",\"code\":");
@@ -581,6 +611,30 @@ impl Results {
         }
         self.out.push(b'}');
         self.code.get_or_insert(code);
+    }
+
+    fn write_error_fields(&mut self, error: &SqlError) {
+        let message = crate::messages::for_client(error.kind, &error.message);
+        let start = self.out.len();
+        if self.error_fields != ErrorFields::V2 {
+            self.out.extend_from_slice(b"\"error\":");
+            json::write_string(&mut self.out, message.as_bytes());
+        }
+        if self.error_fields == ErrorFields::V1 {
+            return;
+        }
+
+        self.separate(start);
+        self.out.extend_from_slice(b"\"error_v2\":{\"message\":");
+        json::write_string(&mut self.out, message.as_bytes());
+        if let Some(extended_code) = error.sqlite_code {
+            self.out.extend_from_slice(b",\"sqlite\":{\"code\":");
+            json::write_integer(&mut self.out, (extended_code & PRIMARY_CODE_MASK).into());
+            self.out.extend_from_slice(b",\"extended_code\":");
+            json::write_integer(&mut self.out, extended_code.into());
+            self.out.push(b'}');
+        }
+        self.out.push(b'}');
     }
 }
 
@@ -648,11 +702,8 @@ impl ResultSink for Results {
         match end {
             End::Rows if self.rows.is_some() => {
                 self.end_rows(elapsed);
-                if self.infinity.is_some() {
-                    self.code.get_or_insert(Code::ValueNotRepresentable);
-                    if self.options.fail_on_infinity {
-                        self.failure = self.failure.or(self.infinity);
-                    }
+                if self.options.fail_on_infinity {
+                    self.failure = self.failure.or(self.infinity);
                 }
             }
             // A result without columns is that of an empty statement.

@@ -16,4 +16,4 @@ pub mod stream;
 
 pub use budget::{MemoryBudget, Share};
 pub use decode::{Cell, Received, StatementResult, Table};
-pub use encoder::{Answer, Envelope, Limits, Options, Part, Results, Unrepresentable};
+pub use encoder::{Answer, Envelope, ErrorFields, Limits, Options, Part, Results, Unrepresentable};

@@ -104,7 +104,7 @@ parts! {
 
     /// Raft and the database.
     Store {
-        /// An object once the store is open.
+        /// `true` once the store is open; an empty object in rq before 0.13 and rqlite before 10.7.
         open: Value,
         /// The node ID.
         node_id: String,

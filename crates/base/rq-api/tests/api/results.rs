@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use rq_api::{
     error::Code,
-    results::{Answer, Envelope, Limits, MemoryBudget, Options, Results},
+    results::{Answer, Envelope, ErrorFields, Limits, MemoryBudget, Options, Results},
 };
 use rq_sql::{Column, End, ErrorKind, Origin, ResultSink as _, Rows, SqlError, Value};
 
@@ -31,7 +31,7 @@ fn done(last_insert_id: i64, rows_affected: u64) -> End {
 }
 
 fn failure(kind: ErrorKind, origin: Origin) -> End {
-    End::Error(SqlError { kind, message: "no <such> table: t".into(), origin })
+    End::Error(SqlError::new(kind, "no <such> table: t".into(), origin))
 }
 
 fn finish(results: Results) -> Answer {
@@ -91,13 +91,13 @@ fn results_have_their_form() {
         (End::Rows, "{}", r#"{"rows":[]}"#),
         (
             failure(ErrorKind::Sql, Origin::Write),
-            r#"{"error":"no \u003csuch\u003e table: t"}"#,
-            r#"{"error":"no \u003csuch\u003e table: t"}"#,
+            r#"{"error":"no \u003csuch\u003e table: t","error_v2":{"message":"no \u003csuch\u003e table: t"}}"#,
+            r#"{"error":"no \u003csuch\u003e table: t","error_v2":{"message":"no \u003csuch\u003e table: t"}}"#,
         ),
         (
             failure(ErrorKind::Sql, Origin::Read),
-            r#"{"error":"no \u003csuch\u003e table: t"}"#,
-            r#"{"rows":[],"error":"no \u003csuch\u003e table: t"}"#,
+            r#"{"error":"no \u003csuch\u003e table: t","error_v2":{"message":"no \u003csuch\u003e table: t"}}"#,
+            r#"{"rows":[],"error":"no \u003csuch\u003e table: t","error_v2":{"message":"no \u003csuch\u003e table: t"}}"#,
         ),
         (End::Empty, "{}", r#"{"rows":[]}"#),
     ];
@@ -323,11 +323,11 @@ fn timings_are_reported_per_result_but_not_for_errors() {
     for (associative, expected) in [
         (
             false,
-            r#"{"results":[{"last_insert_id":1,"rows_affected":1,"time":0.0003782},{"time":0.0003782},{"error":"no \u003csuch\u003e table: t"},{"columns":["a"],"types":[""],"time":0.0003782},{"time":0.0003782}]}"#,
+            r#"{"results":[{"last_insert_id":1,"rows_affected":1,"time":0.0003782},{"time":0.0003782},{"error":"no \u003csuch\u003e table: t","error_v2":{"message":"no \u003csuch\u003e table: t"}},{"columns":["a"],"types":[""],"time":0.0003782},{"time":0.0003782}]}"#,
         ),
         (
             true,
-            r#"{"results":[{"last_insert_id":1,"rows_affected":1,"time":0.0003782,"rows":null},{"time":0.0003782,"rows":null},{"rows":[],"error":"no \u003csuch\u003e table: t"},{"types":{"a":""},"rows":[],"time":0.0003782},{"rows":[],"time":0.0003782}]}"#,
+            r#"{"results":[{"last_insert_id":1,"rows_affected":1,"time":0.0003782,"rows":null},{"time":0.0003782,"rows":null},{"rows":[],"error":"no \u003csuch\u003e table: t","error_v2":{"message":"no \u003csuch\u003e table: t"}},{"types":{"a":""},"rows":[],"time":0.0003782},{"rows":[],"time":0.0003782}]}"#,
         ),
     ] {
         let options = Options { timings: true, associative, ..Options::default() };
@@ -405,13 +405,32 @@ fn rows_before_an_error_are_dropped() {
         assert_eq!(response.code, Some(Code::ConstraintViolation));
         let body = String::from_utf8(response.body).unwrap();
         let (first, last) = if associative { (",\"rows\":null", "\"rows\":[],") } else { ("", "") };
-        let error = r#""error":"no \u003csuch\u003e table: t""#;
+        let error = r#""error":"no \u003csuch\u003e table: t","error_v2":{"message":"no \u003csuch\u003e table: t"}"#;
         assert_eq!(
             body,
             format!(
                 r#"{{"results":[{{"last_insert_id":1{first}}},{{{error}}},{{{last}{error}}}]}}"#
             )
         );
+    }
+}
+
+#[test]
+fn the_parameter_errors_selects_the_fields_of_a_failure() {
+    let old = r#""error":"taken""#;
+    let new = r#""error_v2":{"message":"taken","sqlite":{"code":19,"extended_code":2067}}"#;
+    let both = format!("{old},{new}");
+    for (query, fields) in [
+        ("", both.as_str()),
+        ("errors=v3&q=errors", &both),
+        ("errors=v1&errors=v2", old),
+        ("pretty=0&errors=V2", new),
+    ] {
+        let mut results = Results::new(Options::default(), Limits::default())
+            .with_error_fields(ErrorFields::of_query(query));
+        let error = SqlError::new(ErrorKind::Constraint, "taken".into(), Origin::Write);
+        results.end(End::Error(error.with_sqlite_code(2067)), Duration::ZERO);
+        assert_eq!(text(results), format!(r#"{{"results":[{{{fields}}}]}}"#), "{query}");
     }
 }
 
@@ -423,12 +442,12 @@ fn strict_requests_get_codes() {
     results.end(failure(ErrorKind::Sql, Origin::Write), Duration::ZERO);
     assert_eq!(
         text(results),
-        r#"{"results":[{"rows":[],"error":"no \u003csuch\u003e table: t","code":"read_only"},{"error":"no \u003csuch\u003e table: t","code":"sql_error"}]}"#
+        r#"{"results":[{"rows":[],"error":"no \u003csuch\u003e table: t","error_v2":{"message":"no \u003csuch\u003e table: t"},"code":"read_only"},{"error":"no \u003csuch\u003e table: t","error_v2":{"message":"no \u003csuch\u003e table: t"},"code":"sql_error"}]}"#
     );
 }
 
 #[test]
-fn infinity_is_null_with_a_code_or_fails_the_answer() {
+fn infinity_is_a_string_or_fails_the_response() {
     for (real, message) in [
         (
             f64::INFINITY,
@@ -451,11 +470,11 @@ fn infinity_is_null_with_a_code_or_fails_the_answer() {
             match results.finish(&Envelope::default()) {
                 Ok(response) => {
                     assert!(!fail_on_infinity);
-                    assert_eq!(response.code, Some(Code::ValueNotRepresentable));
-                    assert_eq!(
-                        String::from_utf8(response.body).unwrap(),
-                        r#"{"results":[{"columns":["a"],"types":["real"],"values":[[null],[null]]},{"error":"no \u003csuch\u003e table: t"}]}"#
-                    );
+                    assert_eq!(response.code, Some(Code::SqlError));
+                    let body: serde_json::Value = serde_json::from_slice(&response.body).unwrap();
+                    let mut values = [["Infinity"], ["-Infinity"]];
+                    values.rotate_left(usize::from(real < 0.0));
+                    assert_eq!(body["results"][0]["values"], serde_json::json!(values));
                 }
                 Err(error) => {
                     assert!(fail_on_infinity);
@@ -487,7 +506,7 @@ fn results_beyond_a_limit_fail_alone() {
     assert_eq!(code, Some(Code::ResultTooLarge));
     assert_eq!(
         String::from_utf8(body).unwrap(),
-        r#"{"results":[{"error":"result too large: more than 2 rows"},{"columns":["a"],"types":["int"],"values":[[0],[1]]}]}"#
+        r#"{"results":[{"error":"result too large: more than 2 rows","error_v2":{"message":"result too large: more than 2 rows"}},{"columns":["a"],"types":["int"],"values":[[0],[1]]}]}"#
     );
 
     let limits = Limits { bytes_max: 60, ..Limits::default() };
@@ -497,7 +516,7 @@ fn results_beyond_a_limit_fail_alone() {
         results.end(done(1, 1), Duration::ZERO);
         assert_eq!(
             text(results),
-            r#"{"results":[{"error":"result too large: response longer than 60 bytes"},{"last_insert_id":1,"rows_affected":1}]}"#
+            r#"{"results":[{"error":"result too large: response longer than 60 bytes","error_v2":{"message":"result too large: response longer than 60 bytes"}},{"last_insert_id":1,"rows_affected":1}]}"#
         );
     }
     // A value far beyond the limit is refused before it is copied.

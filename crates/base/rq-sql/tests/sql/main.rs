@@ -3,3 +3,4 @@
 mod frozen;
 mod schema;
 mod split;
+mod values;

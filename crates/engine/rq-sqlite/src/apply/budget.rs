@@ -225,7 +225,7 @@ impl PageLimit {
 /// The error for a statement that used more steps than were left of its request's budget `steps`.
 pub(crate) fn steps_exceeded(steps: u64, origin: Origin) -> SqlError {
     let message = rq_sql::frozen::messages::StepsExceeded(steps).to_string();
-    SqlError { kind: ErrorKind::StepLimit, message, origin }
+    SqlError::new(ErrorKind::StepLimit, message, origin)
 }
 
 /// The error for a statement that did not start because its request had used up its budget `steps`.
@@ -233,7 +233,7 @@ pub(crate) fn step_budget_exhausted(steps: u64, origin: Origin) -> SqlError {
     let message = format!(
         "statement not run: those before it used up {steps} steps, the limit of one request's work"
     );
-    SqlError { kind: ErrorKind::Budget, message, origin }
+    SqlError::new(ErrorKind::Budget, message, origin)
 }
 
 /// The error for a statement whose compilation, together with that of earlier ones, exceeds the budget `steps`.
@@ -242,7 +242,7 @@ pub(crate) fn compile_budget_exhausted(steps: u64) -> SqlError {
         "statement not run: compiling the statements of its request takes more than {steps} steps, \
          the limit of one request's work"
     );
-    SqlError { kind: ErrorKind::Budget, message, origin: Origin::Write }
+    SqlError::new(ErrorKind::Budget, message, Origin::Write)
 }
 
 /// The error for a statement that failed with `SQLITE_FULL` although the disk is not full.
@@ -251,7 +251,7 @@ pub(crate) fn pages_exceeded(pages: u64, origin: Origin) -> SqlError {
         "database or disk is full: the request would add more than {pages} pages, its limit \
          (or the table has no rowid left)"
     );
-    SqlError { kind: ErrorKind::Budget, message, origin }
+    SqlError::new(ErrorKind::Budget, message, origin)
 }
 
 #[cfg(test)]

@@ -73,7 +73,7 @@ pub(crate) fn random_names_in_view_error(view: &str) -> SqlError {
 }
 
 fn refusal_error(message: String) -> SqlError {
-    SqlError { kind: ErrorKind::NotAuthorized, message, origin: Origin::Write }
+    SqlError::new(ErrorKind::NotAuthorized, message, Origin::Write)
 }
 
 /// Finds a group of columns with the same name in which some have a number that SQLite would not have assigned

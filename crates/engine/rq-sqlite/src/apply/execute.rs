@@ -11,6 +11,7 @@
 mod alter_column;
 mod commits;
 mod control;
+mod counts;
 mod drops;
 mod failure;
 pub(crate) mod interactive;
@@ -25,6 +26,7 @@ use rq_sql::{ErrorKind, Origin, Outcome, SqlError, Statement};
 use rusqlite::ffi;
 
 use self::{
+    counts::StringCounts,
     drops::DropException,
     failure::{StatementFailure, not_authorized},
     orphans::DeferredCheck,
@@ -94,6 +96,7 @@ pub(crate) struct Execution<'a> {
     scanned_rows: u64,
     /// The counters of the last statement, if it returned rows.
     returning: Option<Outcome>,
+    counts: StringCounts,
     /// Collects the results; `None` if the results are not needed.
     collector: Option<&'a mut Collector>,
 }
@@ -140,6 +143,7 @@ impl<'a> Execution<'a> {
             error_code: 0,
             scanned_rows: 0,
             returning: None,
+            counts: StringCounts::default(),
             collector,
         }
     }
@@ -288,7 +292,11 @@ impl<'a> Execution<'a> {
     fn run_timed(&mut self, statement: &Statement) -> Result<(StatementResult, Duration), Stop> {
         let started = self.collector.is_some().then(Instant::now);
         let was_open = self.transaction.is_open();
-        let ran = self.run_guarded(statement)?;
+        let mut ran = self.run_guarded(statement)?;
+        let counts = std::mem::take(&mut self.counts);
+        if self.session.rules() >= RULES_12 {
+            ran = ran.map(|last| counts.into_result(last));
+        }
         if ran.as_ref().is_err_and(|error| error.kind.is_refusal()) {
             self.lose_transaction()?;
         }

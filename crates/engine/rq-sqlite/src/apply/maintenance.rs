@@ -238,7 +238,7 @@ impl Writer {
              nothing was changed. rqctl shrink returns the free pages, and needs almost no space",
             limit.node
         );
-        Ok(Some(SqlError { kind: ErrorKind::Budget, message, origin: Origin::Write }))
+        Ok(Some(SqlError::new(ErrorKind::Budget, message, Origin::Write)))
     }
 
     fn page_size(&self) -> Result<u32, SqliteError> {
@@ -259,7 +259,7 @@ fn page_size_is_fixed(requested_size: u32) -> SqlError {
     let message = format!(
         "VACUUM with a page size of {requested_size} bytes: the page size of a database in WAL mode cannot be changed"
     );
-    SqlError { kind: ErrorKind::Other, message, origin: Origin::Write }
+    SqlError::new(ErrorKind::Other, message, Origin::Write)
 }
 
 fn run_vacuum(connection: &rusqlite::Connection) -> Result<(), SqliteError> {

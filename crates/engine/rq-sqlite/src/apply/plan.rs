@@ -175,11 +175,11 @@ impl Plan {
 }
 
 fn too_many() -> SqlError {
-    SqlError {
-        kind: ErrorKind::Budget,
-        message: format!(
+    SqlError::new(
+        ErrorKind::Budget,
+        format!(
             "not run: {ABORTING_STATEMENTS_MAX} statements of this request before this one ended the transaction"
         ),
-        origin: Origin::Write,
-    }
+        Origin::Write,
+    )
 }

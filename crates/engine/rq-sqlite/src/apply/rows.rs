@@ -196,5 +196,5 @@ fn too_large_error(reason: &str, writes: bool) -> SqlError {
         format!("result too large: {reason}")
     };
     let origin = if writes { Origin::Write } else { Origin::Read };
-    SqlError { kind: ErrorKind::ResultTooLarge, message, origin }
+    SqlError::new(ErrorKind::ResultTooLarge, message, origin)
 }

@@ -49,7 +49,7 @@ impl Writer {
             Err(refusal) => {
                 tracing::error!(component = "db", "entry {}: {refusal}", entry.id.index);
                 let (kind, message) = (ErrorKind::Other, refusal.to_string());
-                Outcome::Error(SqlError { kind, message, origin: Origin::Write })
+                Outcome::Error(SqlError::new(kind, message, Origin::Write))
             }
         };
         let results = vec![TimedOutcome::new(outcome, started.elapsed())];

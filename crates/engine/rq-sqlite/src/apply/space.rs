@@ -86,7 +86,7 @@ impl SpaceLimits {
         } else {
             return None;
         };
-        Some(SqlError { kind: ErrorKind::Budget, message, origin: Origin::Write })
+        Some(SqlError::new(ErrorKind::Budget, message, Origin::Write))
     }
 
     /// Fails as a full disk does if a commit would leave too little space for the next checkpoint,
@@ -114,7 +114,7 @@ pub(crate) fn database_bytes(connection: &Connection) -> u64 {
 pub(crate) fn budget_exhausted(origin: Origin) -> SqlError {
     let message = "statement not run: those before it used up the disk space that one request may \
                    take; send it in another request";
-    SqlError { kind: ErrorKind::Budget, message: message.to_owned(), origin }
+    SqlError::new(ErrorKind::Budget, message.to_owned(), origin)
 }
 
 /// The counts of a connection.

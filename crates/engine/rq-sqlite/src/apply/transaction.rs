@@ -5,6 +5,7 @@
 //! error messages match those that SQLite gives a client with its own connection. The stack ends with the request.
 
 use rq_sql::{ErrorKind, Origin, SqlError};
+use rusqlite::ffi;
 
 use crate::{apply::facts::Control, apply::session::WriterConnection, error::SqliteError};
 
@@ -123,11 +124,11 @@ impl ClientTransaction {
 
     fn open(&mut self, name: Option<String>, session: &mut WriterConnection) -> ControlResult {
         if self.frames.len() >= OPEN_SAVEPOINTS_MAX {
-            return Ok(ControlOutcome::Failed(SqlError {
-                kind: ErrorKind::Budget,
-                message: format!("more than {OPEN_SAVEPOINTS_MAX} open savepoints in one request"),
-                origin: Origin::Write,
-            }));
+            return Ok(ControlOutcome::Failed(SqlError::new(
+                ErrorKind::Budget,
+                format!("more than {OPEN_SAVEPOINTS_MAX} open savepoints in one request"),
+                Origin::Write,
+            )));
         }
         session.open_savepoint(self.frames.len())?;
         self.frames.push(name);
@@ -196,36 +197,31 @@ impl ClientTransaction {
 
 /// The error for a unit that ends with a violated deferred foreign key.
 pub(crate) fn foreign_key_violation() -> SqlError {
-    SqlError {
-        kind: ErrorKind::Constraint,
-        message: "FOREIGN KEY constraint failed".to_owned(),
-        origin: Origin::Write,
-    }
+    SqlError::new(ErrorKind::Constraint, "FOREIGN KEY constraint failed".to_owned(), Origin::Write)
+        .with_sqlite_code(ffi::SQLITE_CONSTRAINT_FOREIGNKEY)
 }
 
 /// The error for a statement in a transaction that was rolled back because an earlier statement was refused.
 fn rolled_back_error() -> SqlError {
-    SqlError {
-        kind: ErrorKind::Transaction,
-        message: "not run: its transaction was rolled back, because a statement in it was refused"
+    SqlError::new(
+        ErrorKind::Transaction,
+        "not run: its transaction was rolled back, because a statement in it was refused"
             .to_owned(),
-        origin: Origin::Write,
-    }
+        Origin::Write,
+    )
 }
 
 /// The error for a request that ends with an open transaction.
 pub(crate) fn left_open_error() -> SqlError {
-    SqlError {
-        kind: ErrorKind::Transaction,
-        message: "transaction rolled back: it was still open at the end of its request".to_owned(),
-        origin: Origin::Write,
-    }
+    SqlError::new(
+        ErrorKind::Transaction,
+        "transaction rolled back: it was still open at the end of its request".to_owned(),
+        Origin::Write,
+    )
 }
 
+/// Fails a statement that is out of place, as SQLite would.
 fn refuse(message: impl Into<String>) -> ControlResult {
-    Ok(ControlOutcome::Failed(SqlError {
-        kind: ErrorKind::Transaction,
-        message: message.into(),
-        origin: Origin::Write,
-    }))
+    let error = SqlError::new(ErrorKind::Transaction, message.into(), Origin::Write);
+    Ok(ControlOutcome::Failed(error.with_sqlite_code(ffi::SQLITE_ERROR)))
 }

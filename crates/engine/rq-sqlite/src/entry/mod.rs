@@ -304,7 +304,7 @@ pub struct RequestOutcome {
 impl RequestOutcome {
     /// The outcome of a request that has failed as a whole.
     pub fn failure(kind: ErrorKind, message: impl Into<String>) -> Self {
-        let error = SqlError { kind, message: message.into(), origin: Origin::Write };
+        let error = SqlError::new(kind, message.into(), Origin::Write);
         Self { error: Some(error), ..Self::default() }
     }
 }

@@ -250,7 +250,7 @@ impl SqliteError {
 
     /// Converts to the failure of a statement, with SQLite's message verbatim.
     pub(crate) fn into_sql_error(self, origin: Origin) -> SqlError {
-        SqlError { kind: self.kind(), message: self.message, origin }
+        SqlError::new(self.kind(), self.message, origin).with_sqlite_code(self.code)
     }
 
     /// Converts to the reason why the database at `path` cannot be opened.

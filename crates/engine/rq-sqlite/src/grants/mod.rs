@@ -147,5 +147,5 @@ impl GrantChecker {
 
 fn refusal(reason: &str) -> SqlError {
     let message = NotAuthorized(reason).to_string();
-    SqlError { kind: ErrorKind::NotAuthorized, message, origin: Origin::Read }
+    SqlError::new(ErrorKind::NotAuthorized, message, Origin::Read)
 }

@@ -58,7 +58,7 @@ impl<'a> Arguments<'a> {
                 && name.chars().next().is_some_and(|first| !is_letter(first))
             {
                 let message = format!("name {} does not begin with a letter", QuotedName(name));
-                return Err(SqlError { kind: ErrorKind::Parameters, message, origin });
+                return Err(SqlError::new(ErrorKind::Parameters, message, origin));
             }
         }
         Ok(Self { parameters, consumed: 0, named: None, origin })
@@ -81,7 +81,7 @@ impl<'a> Arguments<'a> {
                 Origin::Write => self.parameters.len(),
             };
             let message = format!("not enough args to execute query: want {slots} got {got}");
-            return Err(SqlError { kind: ErrorKind::Parameters, message, origin: self.origin });
+            return Err(SqlError::new(ErrorKind::Parameters, message, self.origin));
         }
         let window = self.consumed..self.consumed + slots;
         self.consumed = window.end;

@@ -18,8 +18,8 @@ const PERMISSIONS = [
   ["nodes", "status"],
   ["leader", "leader-ops"],
   ["remove", "remove"],
-  ["promote", "remove"],
-  ["demote", "remove"],
+  ["promote", "promote or remove"],
+  ["demote", "demote or remove"],
   ["snapshot", "snapshot"],
 ];
 

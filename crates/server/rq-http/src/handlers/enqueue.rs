@@ -141,7 +141,8 @@ fn sequence_reply(
         codes: call.is_strict(),
         ..Options::default()
     };
-    let mut results = Results::new(options, rq_api::results::Limits::default());
+    let mut results = Results::new(options, rq_api::results::Limits::default())
+        .with_error_fields(call.error_fields());
     let first_error = errors
         .iter()
         .flatten()

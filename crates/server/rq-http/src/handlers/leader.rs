@@ -1,6 +1,7 @@
 //! `/leader`: reports the leader, and transfers leadership.
 
 use http::{Method, StatusCode};
+use rq_api::rqlite_messages::NODE_NOT_FOUND;
 use rq_node::{Error, Node, Route};
 use serde_json::Value;
 
@@ -19,7 +20,7 @@ pub(crate) async fn leader(call: &mut HttpCall<'_>) -> Reply {
     if call.head.method == Method::GET {
         return match nodes::leader(call).await {
             Ok(body) => Reply::json(body),
-            Err(error) => error::text_reply(call, &error, ""),
+            Err(error) => error::membership_reply(call, &error),
         };
     }
     match transfer(call).await {
@@ -33,23 +34,25 @@ pub(crate) async fn leader(call: &mut HttpCall<'_>) -> Reply {
 async fn transfer(call: &mut HttpCall<'_>) -> Result<ServedBy, Reply> {
     let target = target(call).await?;
     let service = call.service;
-    let node = service.node().map_err(|error| refuse(call, &error))?;
+    let node = service.node().map_err(|error| error::membership_reply(call, &error))?;
     if let Some(target) = &target {
-        check_target(node, target).map_err(|error| refuse(call, &error))?;
+        check_target(node, target).map_err(|error| error::member_reply(call, &error, target))?;
     }
     let route = call.route();
     if call.params.wait {
         let by = node.step_down(target.as_deref(), &route).await;
-        let by = by.map_err(|error| refuse(call, &error))?;
+        let by = by.map_err(|error| error::membership_reply(call, &error))?;
         if by.is_some() {
             service.metrics.remote_step_downs.increment();
         }
         return Ok(ServedBy::from(by));
     }
-    let Some(leader) = node.leader() else { return Err(refuse(call, &Error::LeaderNotFound)) };
+    let Some(leader) = node.leader() else {
+        return Err(error::membership_reply(call, &Error::LeaderNotFound));
+    };
     let is_here = leader.id == node.id();
     if !is_here && !route.forward {
-        return Err(refuse(call, &Error::NotLeader { leader: Some(leader) }));
+        return Err(error::membership_reply(call, &Error::NotLeader { leader: Some(leader) }));
     }
     tokio::spawn(begin(node.clone(), target, route));
     Ok(if is_here { ServedBy::ThisNode } else { ServedBy::Leader(leader.raft_addr) })
@@ -69,15 +72,11 @@ fn check_target(node: &Node, target: &str) -> Result<(), Error> {
     let reason = if target == leader.id {
         "cannot step down to the current Leader"
     } else if !members.iter().any(|member| member.id == target) {
-        "node not found in cluster"
+        NODE_NOT_FOUND
     } else {
         return Ok(());
     };
     Err(Error::Membership(reason.to_owned()))
-}
-
-fn refuse(call: &HttpCall<'_>, error: &Error) -> Reply {
-    error::text_reply(call, error, "stepdown: ")
 }
 
 /// Reads the target node from the body, whatever its content type: `curl -d` declares a form.

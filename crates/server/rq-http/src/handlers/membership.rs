@@ -6,8 +6,14 @@ use http::StatusCode;
 use jiff::Timestamp;
 use rq_api::membership::{ChangeRequest, HOLD_MS_MAX, MemberAction, MemberRole, MembershipStatus};
 use rq_node::{Error, MemberChange, Node, VersionedMembers};
+use rq_security::Permission;
 
-use crate::server::{error, respond::Reply, service::HttpCall};
+use crate::server::{
+    authorize::authorize,
+    error,
+    respond::Reply,
+    service::{HttpCall, refuse_permission},
+};
 
 /// Makes a conditional change. Status 409 tells the client to rate the change again.
 pub(crate) async fn change(call: &mut HttpCall<'_>) -> Reply {
@@ -22,10 +28,17 @@ async fn try_change(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
                 "{problem}; the body must be JSON with id, action and version"
             ))
         })?;
-    // The permission was checked for the path.
     if action.path() != call.head.uri.path() {
         return Err(error::bad_request(&format!("send this action to {}", action.path())));
     }
+    let permission = match action {
+        MemberAction::Promote => Permission::Promote,
+        MemberAction::Demote => Permission::Demote,
+        MemberAction::Remove | MemberAction::ForceRemove => Permission::Remove,
+        MemberAction::Drain { .. } | MemberAction::Resume => Permission::LeaderOps,
+    };
+    authorize(call.service, &call.head.headers, &[permission]).await.map_err(refuse_permission)?;
+
     let change = match action {
         MemberAction::Promote => MemberChange::Promote,
         MemberAction::Demote => MemberChange::Demote,

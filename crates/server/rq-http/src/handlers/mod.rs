@@ -17,6 +17,7 @@ pub(crate) mod membership;
 pub(crate) mod mount;
 pub(crate) mod nodes;
 pub(crate) mod openapi;
+pub(crate) mod optimize;
 pub(crate) mod queue;
 pub(crate) mod quorum;
 pub(crate) mod ready;

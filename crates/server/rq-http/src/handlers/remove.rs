@@ -26,13 +26,13 @@ pub(crate) async fn remove(call: &mut HttpCall<'_>) -> Reply {
     let service = call.service;
     let node = match service.node() {
         Ok(node) => node,
-        Err(refusal) => return error::text_reply(call, &refusal, ""),
+        Err(refusal) => return error::membership_reply(call, &refusal),
     };
     let mut parameters = call.head.uri.query().unwrap_or_default().split('&');
     if !parameters.any(|it| matches!(it, "force" | "force=" | "force=true" | "force=1"))
         && let Err(refusal) = check_quorum_without(node, &name).await
     {
-        return error::text_reply(call, &refusal, "");
+        return error::membership_reply(call, &refusal);
     }
     match node.remove(&name, &call.route()).await {
         Ok(by) => {
@@ -41,7 +41,7 @@ pub(crate) async fn remove(call: &mut HttpCall<'_>) -> Reply {
             }
             Reply::empty(StatusCode::OK).served(ServedBy::from(by))
         }
-        Err(refusal) => error::text_reply(call, &refusal, ""),
+        Err(refusal) => error::membership_reply(call, &refusal),
     }
 }
 

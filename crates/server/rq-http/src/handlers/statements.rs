@@ -63,9 +63,13 @@ pub(crate) async fn read_all(call: &mut HttpCall<'_>) -> Result<Vec<Statement>, 
 pub(crate) async fn read_queued(call: &mut HttpCall<'_>) -> Result<ReceivedStatements, Reply> {
     let body = call.read_body().await?;
     let _permit = decoding_permit(call.service, &body).await;
+    // Go encodes a list to which nothing was added as `null`.
+    let is_null = body.trim_ascii() == b"null";
     match decode(&body, &options(call)) {
         Ok(statements) => admit(call, statements).map_err(|refusal| *refusal),
-        Err(DecodeError::NoStatements) if call.params.wait => {
+        Err(problem)
+            if call.params.wait && (is_null || matches!(problem, DecodeError::NoStatements)) =>
+        {
             Ok(ReceivedStatements { statements: Vec::new(), bytes: 0 })
         }
         Err(problem) => Err(error::bad_body(&problem)),

@@ -26,6 +26,6 @@ pub(crate) async fn vote(call: &mut HttpCall<'_>, votes: bool) -> Reply {
     };
     match changed {
         Ok(by) => Reply::empty(StatusCode::OK).served(ServedBy::from(by)),
-        Err(refusal) => error::text_reply(call, &refusal, ""),
+        Err(refusal) => error::member_reply(call, &refusal, &name),
     }
 }

@@ -336,7 +336,7 @@ fn store(service: &Service, status: &Status) -> shown::Store {
         db_conf.other.insert("extensions".to_owned(), json!(rq_node::extensions()));
     }
     shown::Store {
-        open: json!({}),
+        open: json!(true),
         node_id: status.node_id.clone(),
         cluster_id: service.slot.get().and_then(Node::cluster_id),
         ready: Some(status.ready),

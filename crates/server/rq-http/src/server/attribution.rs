@@ -30,6 +30,8 @@ pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScop
         | Endpoint::Remove
         | Endpoint::Promote
         | Endpoint::Demote
+        | Endpoint::Optimize
+        | Endpoint::Drain
         | Endpoint::Membership => (call.credentials(), None),
         _ => return ClientScope::default(),
     };

@@ -33,6 +33,10 @@ pub(crate) async fn authorize_route(
             | Endpoint::Hrana(_)
             | Endpoint::ConsoleReview
     );
+    if route.endpoint == Endpoint::Membership {
+        let access = [Access::AnyOf(route.permissions)];
+        return check_all(service, headers, read, &access).await.map(|()| Rights::none());
+    }
     if !accepts_grants {
         return check_all(service, headers, read, route.permissions).await.map(|()| Rights::none());
     }

@@ -1,13 +1,14 @@
 //! Converts failures to responses: a status, a body and `X-Rq-Error`. Only a refused load gets its status in `load`.
 //!
-//! Existing clients distinguish four kinds of errors, and so does this server:
+//! Existing clients distinguish five kinds of errors, and so does this server:
 //!
 //! 1. an empty body with a status (401, 405);
 //! 2. a text error: a status, and the message with one line feed;
 //! 3. for execute, query and request: 200 with `{"results":[],"error":"…"}`, for everything below HTTP except "leader
 //!    not found" and the limits of this node (413, 503, 507), which are text errors. Unless rqlite has the same
 //!    error, it is also repeated in place of each result;
-//! 4. errors of single statements, which are results and not handled in this file.
+//! 4. for the endpoints of membership: a status with `{"error":"…"}`;
+//! 5. errors of single statements, which are results and not handled in this file.
 
 use std::time::Duration;
 
@@ -15,9 +16,10 @@ use http::{Method, StatusCode};
 use rq_api::{
     error::{Code, Outcome},
     results::{Envelope, Options, Results},
+    rqlite_messages::NODE_NOT_FOUND,
     statement::DecodeError,
 };
-use rq_node::{EffectKnown, Error};
+use rq_node::{EffectKnown, Error, Node};
 use rq_sql::{End, ErrorKind, Origin, ResultSink as _, SqlError};
 
 use crate::{
@@ -68,7 +70,7 @@ fn has_empty_results(call: &HttpCall<'_>, error: &Error) -> bool {
     match error {
         // rqlite reports no failure of a queued write.
         _ if call.params.queue && matches!(endpoint(), Some(Endpoint::Execute)) => false,
-        Error::Refused(Code::DisallowedPragma | Code::NotAuthorizedStatement, _)
+        Error::Refused(Code::DisallowedPragma, _)
         | Error::NotOpen
         | Error::StaleRead
         | Error::ReadTransactionExpired => true,
@@ -103,10 +105,10 @@ pub(crate) fn refusal_reply(call: &HttpCall<'_>, code: Code, message: &str) -> R
 fn error_in_results(call: &HttpCall<'_>, message: &str, count: usize) -> Reply {
     let options = Options { pretty: call.params.pretty, ..Options::default() };
     let envelope = Envelope { error: Some(message), ..Envelope::default() };
-    let mut results = Results::new(options, rq_api::results::Limits::default());
+    let mut results = Results::new(options, rq_api::results::Limits::default())
+        .with_error_fields(call.error_fields());
     for _ in 0..count {
-        let error =
-            SqlError { kind: ErrorKind::Other, message: message.to_owned(), origin: Origin::Write };
+        let error = SqlError::new(ErrorKind::Other, message.to_owned(), Origin::Write);
         results.end(End::Error(error), Duration::ZERO);
     }
     match results.finish(&envelope) {
@@ -126,6 +128,43 @@ pub(crate) fn text_reply(call: &HttpCall<'_>, error: &Error, prefix: &str) -> Re
     let is_plain = matches!(error, Error::LeaderNotFound | Error::Unauthorized(_));
     let prefix = if is_plain { "" } else { prefix };
     with_error(call.service, Reply::text_error(status, &format!("{prefix}{error}")), error)
+}
+
+/// The response of `/leader`, `/remove`, `/promote` and `/demote` to a failure: a status, and the message as JSON.
+pub(crate) fn membership_reply(call: &HttpCall<'_>, error: &Error) -> Reply {
+    leader_redirect(call, error).unwrap_or_else(|| json_error(call, text_status(error), error))
+}
+
+/// Like [`membership_reply`], but with status 404 if the failure concerns the node ID `name`, which no member has.
+pub(crate) fn member_reply(call: &HttpCall<'_>, error: &Error, name: &str) -> Reply {
+    let members = call.service.slot.get().map(Node::members).unwrap_or_default();
+    if matches!(error, Error::Membership(_)) && members.iter().all(|member| member.id != name) {
+        let error = Error::Membership(NODE_NOT_FOUND.to_owned());
+        return json_error(call, StatusCode::NOT_FOUND, &error);
+    }
+    membership_reply(call, error)
+}
+
+fn json_error(call: &HttpCall<'_>, status: StatusCode, error: &Error) -> Reply {
+    let body = serde_json::json!({ "error": error.to_string() });
+    let body = rq_api::bodies::encode(&body, call.params.pretty);
+    with_error(call.service, Reply { status, ..Reply::json(body) }, error)
+}
+
+/// The response of an endpoint that only the leader serves, and that does not forward, to a failure.
+pub(crate) fn leader_only_reply(call: &HttpCall<'_>, error: &Error) -> Reply {
+    if !matches!(error, Error::NotLeader { .. }) {
+        return text_reply(call, error, "");
+    }
+    leader_redirect(call, error).unwrap_or_else(|| {
+        let message =
+            format!("{error}; send the request to the leader, or add the parameter redirect");
+        with_error(
+            call.service,
+            Reply::text_error(StatusCode::SERVICE_UNAVAILABLE, &message),
+            error,
+        )
+    })
 }
 
 /// The response to a request that asked for a redirect instead of forwarding, if the error is about the leader.
@@ -154,6 +193,7 @@ fn is_redirectable(call: &HttpCall<'_>) -> bool {
         Some(
             Endpoint::Query
             | Endpoint::Request
+            | Endpoint::Optimize
             | Endpoint::Remove
             | Endpoint::Promote
             | Endpoint::Demote,
@@ -229,7 +269,7 @@ pub(crate) fn bad_query(call: &HttpCall<'_>) -> Reply {
     json_reply(call, &Error::Refused(Code::InvalidRequest, message))
 }
 
-/// 500: an infinite number, if the operator chose rqlite's behavior.
+/// 500: an infinite number, under `-compat-strict-infinity`.
 pub(crate) fn unrepresentable_reply(message: &str) -> Reply {
     let reply = Reply::text_error(StatusCode::INTERNAL_SERVER_ERROR, message);
     with_code(Code::ValueNotRepresentable, reply)

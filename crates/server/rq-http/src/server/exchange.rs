@@ -217,6 +217,8 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Promote
         | Endpoint::Demote
         | Endpoint::Membership
+        | Endpoint::Drain
+        | Endpoint::Optimize
         | Endpoint::Leader => true,
         Endpoint::Root
         | Endpoint::ConsoleRoot

@@ -215,7 +215,7 @@ impl CommonHeaders {
         always.insert(header::SERVER, HeaderValue::from_str(&server)?);
         always.insert(
             header::ACCESS_CONTROL_ALLOW_METHODS,
-            HeaderValue::from_static("OPTIONS, GET, POST"),
+            HeaderValue::from_static("OPTIONS, GET, POST, DELETE"),
         );
         let restricted = options.users.is_restricted();
         always.insert(

@@ -52,6 +52,8 @@ pub(crate) enum Endpoint {
     Undo,
     /// Returning free pages to the file system.
     Shrink,
+    /// Refreshing the planner's statistics.
+    Optimize,
     /// The calls of mounts.
     MountCall,
     /// The pages that a mount lacks.
@@ -76,8 +78,10 @@ pub(crate) enum Endpoint {
     Promote,
     /// Making a node a read replica.
     Demote,
-    /// A conditional change of a member.
+    /// A conditional change of a member. The handler checks the permission, which depends on the change.
     Membership,
+    /// A conditional drain of a member, or its end.
+    Drain,
     /// The node's status.
     Status,
     /// The members.
@@ -155,7 +159,8 @@ pub(crate) struct Route {
     rule: Rule,
     /// The endpoint at this path.
     pub(crate) endpoint: Endpoint,
-    /// The permissions that a caller needs; all are required. For SQL, grants can replace them.
+    /// The permissions that a caller needs; all are required, except for [`Endpoint::Membership`]. For SQL, grants can
+    /// replace them.
     pub(crate) permissions: &'static [Permission],
     /// The HTTP methods that the route accepts.
     pub(crate) methods: Methods,
@@ -184,7 +189,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 43] = {
+static ROUTES: [Route; 44] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -224,6 +229,7 @@ static ROUTES: [Route; 43] = {
         row(paths::HISTORY_FORGET, Exact, E::Forget, &[P::Load], M::Post, None),
         row(paths::UNDO, Exact, E::Undo, &[], M::Post, Some(JSON)),
         row(paths::SHRINK, Exact, E::Shrink, &[P::Execute], M::Post, Some(JSON)),
+        row(paths::OPTIMIZE, Exact, E::Optimize, &[P::Optimize], M::Post, None),
         row(rq_mount_protocol::CALL_PATH, Exact, E::MountCall, &[P::MountReadOnly], M::Post, None),
         row(
             rq_mount_protocol::PAGES_PATH,
@@ -240,11 +246,18 @@ static ROUTES: [Route; 43] = {
         row(paths::APPLY, Exact, E::Apply, &[P::Load], M::Post, None),
         row(paths::SKIP, Exact, E::Skip, &[P::Load], M::Post, None),
         row(paths::REPAIR, Exact, E::Repair, &[P::Load], M::Post, None),
-        row(paths::REMOVE, Prefix, E::Remove, &[P::Remove], M::Delete, None),
-        row(paths::PROMOTE, Exact, E::Promote, &[P::Remove], M::Post, None),
-        row(paths::MEMBERS_CHANGE, Exact, E::Membership, &[P::Remove], M::Post, None),
-        row(paths::MEMBERS_DRAIN, Exact, E::Membership, &[P::LeaderOps], M::Post, None),
-        row(paths::DEMOTE, Exact, E::Demote, &[P::Remove], M::Post, None),
+        row(paths::REMOVE, Prefix, E::Remove, &[P::Remove], M::Delete, Some(JSON)),
+        row(paths::PROMOTE, Prefix, E::Promote, &[P::Promote], M::Post, Some(JSON)),
+        row(
+            paths::MEMBERS_CHANGE,
+            Exact,
+            E::Membership,
+            &[P::Remove, P::Promote, P::Demote],
+            M::Post,
+            None,
+        ),
+        row(paths::MEMBERS_DRAIN, Exact, E::Drain, &[P::LeaderOps], M::Post, None),
+        row(paths::DEMOTE, Prefix, E::Demote, &[P::Demote], M::Post, Some(JSON)),
         row(paths::STATUS, Prefix, E::Status, &[P::Status], M::Get, Some(JSON)),
         row(paths::NODES, Prefix, E::Nodes, &[P::Status], M::Get, Some(JSON)),
         row(paths::LEADER, Exact, E::Leader, &[P::LeaderOps], M::GetPost, Some(JSON)),
@@ -369,7 +382,8 @@ mod tests {
             ("/remove/x", Some(Endpoint::Remove)),
             ("/promote", Some(Endpoint::Promote)),
             ("/demote", Some(Endpoint::Demote)),
-            ("/demote/", None),
+            ("/demote/", Some(Endpoint::Demote)),
+            ("/db/optimize", Some(Endpoint::Optimize)),
             ("/statusfoo", Some(Endpoint::Status)),
             ("/nodes", Some(Endpoint::Nodes)),
             ("/leader", Some(Endpoint::Leader)),

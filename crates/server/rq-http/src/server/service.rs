@@ -29,7 +29,7 @@ use jiff::Timestamp;
 use rq_api::{
     error::{Code, Outcome, read_header},
     params::Params,
-    results::MemoryBudget,
+    results::{ErrorFields, MemoryBudget},
 };
 use rq_node::{Error, Node, RequestKind};
 use rq_security::{Credentials, Users};
@@ -42,7 +42,7 @@ use crate::{
         archived, backup,
         changes::{self, batches::Batches},
         enqueue, foreign_keys, forget, history, hold, hrana, leader, licenses, load, membership,
-        mount, nodes, openapi,
+        mount, nodes, openapi, optimize,
         queue::Queue,
         quorum::QuorumProbe,
         ready, recover, remove, request, running, shrink, snapshot, sql, transactions, vote,
@@ -384,12 +384,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
     match endpoint {
         Endpoint::Execute if call.params.queue => Box::pin(enqueue::enqueue(&mut call)).await,
         Endpoint::Execute | Endpoint::Query | Endpoint::Request => {
-            let kind = match endpoint {
-                Endpoint::Execute => RequestKind::Execute,
-                Endpoint::Query => RequestKind::Query,
-                _ => RequestKind::Unified,
-            };
-            request::run(&mut call, kind).await
+            request::run(&mut call, request_kind(endpoint)).await
         }
 
         Endpoint::Sql => Box::pin(sql::sql(&mut call)).await,
@@ -399,6 +394,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Changes => Box::pin(changes::follow(&call)).await,
         Endpoint::History => Box::pin(history::history(&call)).await,
         Endpoint::Shrink => Box::pin(shrink::shrink(&mut call)).await,
+        Endpoint::Optimize => Box::pin(optimize::optimize(&call)).await,
         Endpoint::Forget => Box::pin(forget::forget(&mut call)).await,
         Endpoint::Undo => Box::pin(history::undo(&mut call)).await,
         Endpoint::MountCall => Box::pin(mount::call(&mut call)).await,
@@ -413,7 +409,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Repair => Box::pin(recover::repair(&mut call)).await,
         Endpoint::Remove => Box::pin(remove::remove(&mut call)).await,
         Endpoint::Promote => Box::pin(vote::vote(&mut call, true)).await,
-        Endpoint::Membership => Box::pin(membership::change(&mut call)).await,
+        Endpoint::Membership | Endpoint::Drain => Box::pin(membership::change(&mut call)).await,
         Endpoint::Demote => Box::pin(vote::vote(&mut call, false)).await,
         Endpoint::Leader => Box::pin(leader::leader(&mut call)).await,
         Endpoint::Ready => Box::pin(ready::ready(&call)).await,
@@ -436,6 +432,15 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Stage => Box::pin(load::stage(&mut call)).await,
         Endpoint::Hold => Box::pin(hold::hold(&call)).await,
         Endpoint::Boot => Box::pin(load::boot(&mut call)).await,
+    }
+}
+
+/// The kind of request that one of the three endpoints for statements makes.
+fn request_kind(endpoint: Endpoint) -> RequestKind {
+    match endpoint {
+        Endpoint::Execute => RequestKind::Execute,
+        Endpoint::Query => RequestKind::Query,
+        _ => RequestKind::Unified,
     }
 }
 
@@ -527,6 +532,11 @@ impl HttpCall<'_> {
     pub(crate) fn retries(&self) -> u32 {
         let retries = self.params.retries.clamp(0, i64::from(RETRIES_MAX));
         u32::try_from(retries).unwrap_or_default()
+    }
+
+    /// The fields in which the client wants the failures of statements.
+    pub(crate) fn error_fields(&self) -> ErrorFields {
+        ErrorFields::of_query(self.query)
     }
 
     /// Whether the client asked for the strict forms (`X-Rq-Strict: 1`).

@@ -129,8 +129,7 @@ const BOOLEANS: &[&str] = &[
     "/store/sqlite3/transaction/rw",
 ];
 
-const OBJECTS: &[&str] =
-    &["/store/open", "/store/raft/bolt", "/store/raft/transport", "/network/interfaces"];
+const OBJECTS: &[&str] = &["/store/raft/bolt", "/store/raft/transport", "/network/interfaces"];
 
 const ARRAYS: &[&str] = &[
     "/extensions/names",
@@ -167,7 +166,7 @@ fn parts_of_status_are_selected() {
     let fixture = Fixture::start(|_| {});
     fixture.get("/status?key=store.leader.node_id").expect(200, "\"n1\"");
     fixture.get("/status?key=store.none").expect(200, "{}");
-    fixture.get("/status?key=store.open").expect(200, "{}");
+    fixture.get("/status?key=store.open").expect(200, "true");
     fixture.get("/status?key=http.tls").expect(200, r#"{"enabled":"false"}"#);
     assert!(fixture.get("/status?pretty").text().starts_with("{\n    \"build\": {\n"));
 }
@@ -217,10 +216,10 @@ fn a_member_is_removed_by_exactly_one_id() {
     unknown.expect(200, "");
     assert_eq!(unknown.header("X-Rqlite-Served-By"), Some("node.example:4001"));
     delete("{\"id\":\"n1\"}")
-        .expect_text_error(500, "need at least one voter in configuration: {[]}");
+        .expect_json_error(500, "need at least one voter in configuration: {[]}");
     let unopened = Fixture::start_without_node(|_| {});
     let request = "DELETE /remove HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{\"id\":\"a\"}";
-    unopened.send(request).expect_text_error(503, "store not open");
+    unopened.send(request).expect_json_error(503, "store not open");
 }
 
 #[test]
@@ -229,7 +228,7 @@ fn a_single_node_cannot_transfer_leadership() {
     let quiet = fixture.post("/leader", "");
     quiet.expect(200, "");
     assert_eq!(quiet.header("X-Rqlite-Served-By"), Some("node.example:4001"));
-    fixture.post("/leader?wait", "").expect_text_error(500, "stepdown: cannot find peer");
+    fixture.post("/leader?wait", "").expect_json_error(500, "cannot find peer");
     let named = |body: &str, content_type: &str| {
         let request = post("/leader", body);
         fixture.send(request.replacen(
@@ -239,12 +238,11 @@ fn a_single_node_cannot_transfer_leadership() {
         ))
     };
     named(r#"{"id":"n1"}"#, "application/json")
-        .expect_text_error(500, "stepdown: cannot step down to the current Leader");
+        .expect_json_error(500, "cannot step down to the current Leader");
     named("\u{feff}{\"id\":\"n7\"}", "application/json")
-        .expect_text_error(500, "stepdown: node not found in cluster");
+        .expect_json_error(404, "node not found in cluster");
     for content_type in ["application/json; charset=utf-8", "application/x-www-form-urlencoded"] {
-        named(r#"{"id":"n7"}"#, content_type)
-            .expect_text_error(500, "stepdown: node not found in cluster");
+        named(r#"{"id":"n7"}"#, content_type).expect_json_error(404, "node not found in cluster");
     }
     let bad = named("{", "application/json");
     assert_eq!(bad.status, 400);

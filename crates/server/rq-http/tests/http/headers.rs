@@ -14,7 +14,7 @@ fn every_response_has_version_and_cors_headers() {
         for (name, value) in [
             ("X-Rqlite-Version", Some("v10.2.7")),
             ("Server", Some("rqd/0.1.0")),
-            ("Access-Control-Allow-Methods", Some("OPTIONS, GET, POST")),
+            ("Access-Control-Allow-Methods", Some("OPTIONS, GET, POST, DELETE")),
             ("Access-Control-Allow-Headers", Some("Content-Type")),
             ("Access-Control-Allow-Credentials", None),
             ("Access-Control-Allow-Origin", None),
@@ -99,7 +99,7 @@ fn strict_mode_adds_codes_to_results() {
     let fixture = Fixture::start(|_| {});
     let request = post("/db/query", "[\"SELECT x\"]");
     let plain = fixture.send(&request);
-    plain.expect(200, r#"{"results":[{"error":"no such column: x"}]}"#);
+    plain.expect(200, r#"{"results":[{"error":"no such column: x","error_v2":{"message":"no such column: x","sqlite":{"code":1,"extended_code":1}}}]}"#);
     let strict = fixture.send(request.replacen("Host: x\r\n", "Host: x\r\nX-Rq-Strict: 1\r\n", 1));
-    strict.expect(200, r#"{"results":[{"error":"no such column: x","code":"sql_error"}]}"#);
+    strict.expect(200, r#"{"results":[{"error":"no such column: x","error_v2":{"message":"no such column: x","sqlite":{"code":1,"extended_code":1}},"code":"sql_error"}]}"#);
 }

@@ -33,7 +33,10 @@ fn options_comes_before_everything() {
     for target in ["/", "/nope", "/db/execute?timeout=x", "*"] {
         let response = fixture.send(format!("OPTIONS {target} HTTP/1.1\r\nHost: x\r\n\r\n"));
         response.expect(200, "");
-        assert_eq!(response.header("Access-Control-Allow-Methods"), Some("OPTIONS, GET, POST"));
+        assert_eq!(
+            response.header("Access-Control-Allow-Methods"),
+            Some("OPTIONS, GET, POST, DELETE")
+        );
     }
 }
 

@@ -125,7 +125,7 @@ fn an_invalid_request_fails_alone() {
         let refused = "disallowed pragma: journal_mode: the database stays in WAL mode";
         response.expect(
             200,
-            &format!(r#"{{"results":[{{"error":"{refused}"}}],"error":"{refused}"}}"#),
+            &format!(r#"{{"results":[{{"error":"{refused}","error_v2":{{"message":"{refused}"}}}}],"error":"{refused}"}}"#),
         );
         assert_eq!(response.header("X-Rq-Error"), Some("disallowed_pragma; outcome=not-done"));
     });
@@ -144,7 +144,7 @@ fn a_transactional_batch_is_all_or_nothing() {
     assert!(
         response
             .text()
-            .starts_with(r#"{"results":[{},{"error":"UNIQUE constraint failed: t.a"}],"#)
+            .starts_with(r#"{"results":[{},{"error":"UNIQUE constraint failed: t.a","error_v2":"#)
     );
     assert_eq!(response.header("X-Rq-Error"), Some("constraint_violation; outcome=not-done"));
     assert_eq!(rows(&fixture), "");
@@ -169,7 +169,11 @@ fn a_request_that_rolls_back_a_transactional_batch_fails_alone() {
             assert!(response.text().contains("sequence_number"), "{}", response.text());
         }
         let response = bad.join().unwrap();
-        assert!(response.text().starts_with(r#"{"results":[{},{"error":"no such table: nope"}],"#));
+        assert!(
+            response
+                .text()
+                .starts_with(r#"{"results":[{},{"error":"no such table: nope","error_v2":"#)
+        );
         assert_eq!(response.header("X-Rq-Error"), Some("sql_error; outcome=not-done"));
     });
     let mut seen: Vec<String> = rows(&fixture).split(',').map(str::to_owned).collect();

@@ -19,8 +19,8 @@ fn every_endpoint_responds_before_the_store_is_open() {
     response.expect(200, not_open);
     assert_eq!(response.header("X-Rq-Error"), Some("store_not_open; outcome=not-done"));
     fixture.get("/nodes").expect_text_error(503, "store nodes: store not open");
-    fixture.get("/leader").expect_text_error(503, "leader not found");
-    fixture.post("/leader", "").expect_text_error(503, "stepdown: store not open");
+    fixture.get("/leader").expect_json_error(503, "leader not found");
+    fixture.post("/leader", "").expect_json_error(503, "store not open");
     fixture.get("/readyz").expect(503, "[+]node ok\n[+]leader does not exist");
     fixture.get("/readyz?noleader").expect(200, "[+]node ok");
     fixture.post("/db/execute?queue", "[\"SELECT 1\"]").expect_text_error(503, "leader not found");

@@ -7,7 +7,10 @@ use rq_sqlite::{Budget, Settings};
 
 use crate::{
     Error,
-    base::write_limits::{ExplicitLimits, OwnLimits, WriteLimits},
+    base::{
+        observe::slow_log::SlowLog,
+        write_limits::{ExplicitLimits, OwnLimits, WriteLimits},
+    },
 };
 
 /// A node's options.
@@ -36,8 +39,8 @@ pub struct Options {
     pub reap: Reap,
     /// How snapshots are sent.
     pub sending: Sending,
-    /// Log statements that take longer than this; zero logs none (`-log-slow`).
-    pub slow_statement: Duration,
+    /// Which statements are logged (`-log-slow`, `-query-log`).
+    pub slow_log: SlowLog,
     /// How changes of rows are recorded.
     pub recording: Recording,
     /// Whether foreign keys are enforced by default (`-fk`).

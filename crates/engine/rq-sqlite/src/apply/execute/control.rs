@@ -15,7 +15,10 @@ impl Execution<'_> {
             return Ok(Err(error));
         }
         Ok(match self.transaction.control(control, self.session)? {
-            ControlOutcome::Done => self.done_result(),
+            ControlOutcome::Done => {
+                self.counts.record_control(control);
+                self.done_result()
+            }
             ControlOutcome::Failed(error) => Err(error),
         })
     }

@@ -37,11 +37,8 @@ pub(super) struct StatementFailure {
 }
 
 pub(super) fn not_authorized(refusal: &str, origin: Origin) -> SqlError {
-    SqlError {
-        kind: ErrorKind::NotAuthorized,
-        message: format!("not authorized: {refusal}"),
-        origin,
-    }
+    SqlError::new(ErrorKind::NotAuthorized, format!("not authorized: {refusal}"), origin)
+        .with_sqlite_code(ffi::SQLITE_AUTH)
 }
 
 impl Execution<'_> {

@@ -133,11 +133,11 @@ impl Execution<'_> {
         let ran = self.run_guarded(&step.statement).map_err(|stop| self.interruption(stop))?;
         let result = self.timed_outcome(ran, started.elapsed());
         if self.ids().has_lost_id() {
-            return Err(abort_with(SqlError {
-                kind: ErrorKind::Transaction,
-                message: "another write has taken a generated ID".to_owned(),
-                origin: Origin::Write,
-            }));
+            return Err(abort_with(SqlError::new(
+                ErrorKind::Transaction,
+                "another write has taken a generated ID".to_owned(),
+                Origin::Write,
+            )));
         }
         // The commit omits the queries and so has more budget left: a statement that ran out of it would succeed there.
         // And a write whose result is too large has taken effect, although its client sees an error.
@@ -153,11 +153,11 @@ impl Execution<'_> {
                 Err(Interruption::Aborted(Box::new(result)))
             }
             _ if self.transaction.is_open() => Ok(result),
-            _ => Err(abort_with(SqlError {
-                kind: ErrorKind::Transaction,
-                message: "the statement ended its transaction, which was rolled back".to_owned(),
-                origin: Origin::Write,
-            })),
+            _ => Err(abort_with(SqlError::new(
+                ErrorKind::Transaction,
+                "the statement ended its transaction, which was rolled back".to_owned(),
+                Origin::Write,
+            ))),
         }
     }
 

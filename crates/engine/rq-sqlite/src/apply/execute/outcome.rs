@@ -30,6 +30,7 @@ impl Execution<'_> {
     ) -> Outcome {
         let counters =
             self.counters(facts, |rowid| probe.is_none_or(|probe| probe.is_last_insert(rowid)));
+        self.counts.record_counts(&counters);
         match rows {
             CollectedRows::Nothing => counters,
             CollectedRows::Rows(outcome) => {

@@ -62,7 +62,7 @@ impl StopReason {
             ),
             Self::Allowance => (ErrorKind::Cancelled, "query yielded"),
         };
-        SqlError { kind, message: message.to_owned(), origin: Origin::Read }
+        SqlError::new(kind, message.to_owned(), Origin::Read)
     }
 }
 
@@ -240,7 +240,7 @@ fn temporary_files_exceed(bytes: u64) -> SqlError {
     let message = format!(
         "query stopped: its request needs more than {bytes} bytes of temporary files, the limit of one request"
     );
-    SqlError { kind: ErrorKind::Budget, message, origin: Origin::Read }
+    SqlError::new(ErrorKind::Budget, message, Origin::Read)
 }
 
 #[cfg(test)]

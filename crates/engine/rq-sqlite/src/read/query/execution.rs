@@ -274,7 +274,7 @@ fn step_once(statement: &mut PreparedStatement) -> Result<(), QueryError> {
 fn transaction_lost() -> SqlError {
     let message =
         "not run: the failure of an earlier statement ended the read transaction".to_owned();
-    SqlError { kind: ErrorKind::Transaction, message, origin: Origin::Read }
+    SqlError::new(ErrorKind::Transaction, message, Origin::Read)
 }
 
 /// Adds the reason to the error of a refused statement, if it adds to SQLite's message.

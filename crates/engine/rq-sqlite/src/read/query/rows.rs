@@ -48,11 +48,7 @@ pub(super) fn run_statement(
         row.extend((0..width).map(|column| statement.value(column)));
         let pushed = sink.row(&row);
         spare = recycle(row);
-        pushed.map_err(|SinkError { kind, message }| SqlError {
-            kind,
-            message,
-            origin: Origin::Read,
-        })?;
+        pushed.map_err(|SinkError { kind, message }| SqlError::new(kind, message, Origin::Read))?;
         if sink.must_pause() {
             control.pause(sink).map_err(StopReason::into_sql_error)?;
         }

@@ -346,6 +346,13 @@ impl Response {
         assert_eq!(self.header("Content-Type"), Some("text/plain; charset=utf-8"));
         assert_eq!(self.header("X-Content-Type-Options"), Some("nosniff"));
     }
+
+    /// Asserts an error in the JSON form of the membership endpoints.
+    #[track_caller]
+    pub(crate) fn expect_json_error(&self, status: u16, message: &str) {
+        self.expect(status, &serde_json::json!({ "error": message }).to_string());
+        assert_eq!(self.header("Content-Type"), Some("application/json; charset=utf-8"));
+    }
 }
 
 /// Waits until a condition holds.

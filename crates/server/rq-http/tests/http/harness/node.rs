@@ -19,7 +19,7 @@ pub(crate) async fn open(directory: &Path, adjust: impl FnOnce(&mut Options)) ->
         reap: rq_node::Reap::default(),
         sending: rq_node::Sending::default(),
         recording: rq_node::Recording::default(),
-        slow_statement: Duration::ZERO,
+        slow_log: rq_node::SlowLog::default(),
         transactions: rq_node::TransactionLimits::default(),
         foreign_keys: false,
         readers_max: Some(16),

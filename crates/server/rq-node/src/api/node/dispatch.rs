@@ -209,7 +209,8 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::Load(_) => ("load", &[Permission::Load]),
         RpcRequest::Remove(_) => ("remove node", &[Permission::Remove]),
         RpcRequest::StepDown(_) => ("stepdown", &[Permission::LeaderOps]),
-        RpcRequest::SetVote(_) => ("promote or demote node", &[Permission::Remove]),
+        RpcRequest::SetVote(SetVote { votes: true, .. }) => ("promote", &[Permission::Promote]),
+        RpcRequest::SetVote(_) => ("demote", &[Permission::Demote]),
     };
     Some(RequiredPermissions { name, permissions })
 }
@@ -436,7 +437,7 @@ impl Node {
                 .await
                 .map(RpcResponse::Done),
             RpcRequest::SetVote(SetVote { name, votes }) => {
-                membership.set_vote_here(&name, votes).await.map(RpcResponse::Done)
+                inner.set_vote_here(&name, votes).await.map(RpcResponse::Done)
             }
         }
     }

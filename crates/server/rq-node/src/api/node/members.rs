@@ -2,11 +2,29 @@
 
 use crate::{
     Error, Formation, MemberChange, Node, VersionedMembers,
+    api::node::Inner,
     replication::rpc::{
         forward::Route,
         message::{RpcRequest, SetVote, StepDown},
     },
 };
+
+/// How often a change of a role is sent. Leadership may return to a node before it is demoted.
+const VOTE_ATTEMPTS_MAX: usize = 3;
+
+impl Inner {
+    /// Changes a member's role on this leader. To lose its own vote, the leader steps down, and then
+    /// fails with [`Error::NotLeader`], so that the request goes to its successor.
+    pub(super) async fn set_vote_here(&self, name: &str, votes: bool) -> Result<(), Error> {
+        let membership = &self.control.membership;
+        if votes || name != self.base.identity.name {
+            return membership.set_vote_here(name, votes).await;
+        }
+        membership.check_own_demotion().await?;
+        self.control.leadership.step_down_here(None).await?;
+        Err(self.replication.consensus.not_leader(&self.base.identity))
+    }
+}
 
 impl Node {
     /// Founds or joins a cluster as `formation` says. Returns once this node belongs to one, or if it only has to wait
@@ -38,9 +56,10 @@ impl Node {
     }
 
     /// Makes a member a voter or a read replica, here or through the leader. A new voter votes once it has caught up.
+    /// A leader that is demoted transfers leadership first.
     ///
     /// # Errors
-    /// No leader, no permission there, no such member, the last voter, the leader itself, or an unknown outcome.
+    /// No leader, no permission there, no such member, a voter that the quorum needs, or an unknown outcome.
     #[crate::boxed]
     pub async fn set_vote(
         &self,
@@ -49,9 +68,23 @@ impl Node {
         route: &Route,
     ) -> Result<Option<String>, Error> {
         let inner = self.open_inner()?;
-        let request = RpcRequest::SetVote(SetVote { name: name.to_owned(), votes });
-        let here = inner.control.membership.set_vote_here(name, votes);
-        inner.replication.router.change_on_leader(route, request, here).await
+        let mut route = route.clone();
+        // A client that has found the leader is not redirected to the leader's successor.
+        route.forward |= self.is_leader();
+
+        let mut attempts_left = VOTE_ATTEMPTS_MAX;
+        loop {
+            attempts_left -= 1;
+            let request = RpcRequest::SetVote(SetVote { name: name.to_owned(), votes });
+            let here = inner.set_vote_here(name, votes);
+            let term = inner.replication.consensus.term();
+            match inner.replication.router.change_on_leader(&route, request, here).await {
+                Err(Error::NotLeader { .. }) if route.forward && attempts_left > 0 => {
+                    inner.replication.router.wait_for_term_after(term, route.timeout).await;
+                }
+                changed => return changed,
+            }
+        }
     }
 
     /// The members and their drains, with the version that [`Self::change_member`] expects.

@@ -146,7 +146,7 @@ impl LowerLayers {
                 Arc::downgrade(replication),
             )),
             shapes: Arc::new(Shapes::new(
-                base.options.slow_statement,
+                base.options.slow_log,
                 base.environment.fixed_costs,
                 state.engine.readers.clone(),
             )),

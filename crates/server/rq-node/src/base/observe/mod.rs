@@ -5,4 +5,5 @@ pub(crate) mod cost;
 pub(crate) mod histogram;
 pub(crate) mod metrics;
 pub(crate) mod shapes;
+pub(crate) mod slow_log;
 pub(crate) mod status;

@@ -17,7 +17,10 @@ use rq_sql::{
 use rq_sqlite::Readers;
 use rq_sync::lock;
 
-use super::cost::{Demand, RecentCost, ShapeCost};
+use super::{
+    cost::{Demand, RecentCost, ShapeCost},
+    slow_log::{LoggableTexts, SlowLog},
+};
 use crate::base::{environment::FixedCosts, shape_text::without_values};
 
 /// Maximum number of distinct shapes. Beyond it, the half with the least total time is evicted.
@@ -41,8 +44,7 @@ const CONSOLE_MARK: &str = "/*rq*/";
 #[derive(Debug, Default)]
 pub(crate) struct Shapes {
     known: Mutex<ShapeIndex>,
-    /// A statement that takes longer is logged; zero logs none.
-    slow: Duration,
+    pub(crate) slow: SlowLog,
     /// What the first statement of a shape has recently cost.
     new_shape_cost: RecentCost,
 }
@@ -107,6 +109,8 @@ pub(crate) struct Run {
     pub(crate) scanned_rows: u64,
     pub(crate) error: Option<SqlError>,
     pub(crate) elapsed: Duration,
+    /// The statement with its values, if the slow query log may show them.
+    pub(crate) text: Option<String>,
 }
 
 impl Shape {
@@ -138,7 +142,7 @@ pub(crate) fn explain_step_limit(error: &mut SqlError, can_run_in_batches: impl 
 }
 
 impl Shapes {
-    pub(crate) fn new(slow: Duration, fixed_costs: Option<FixedCosts>, readers: Readers) -> Self {
+    pub(crate) fn new(slow: SlowLog, fixed_costs: Option<FixedCosts>, readers: Readers) -> Self {
         let known =
             Mutex::new(ShapeIndex { fixed_costs, readers: Some(readers), ..ShapeIndex::default() });
         Self { known, slow, new_shape_cost: RecentCost::default() }
@@ -185,7 +189,7 @@ impl Shapes {
     }
 
     fn add_to_statistics(&self, shape: &Shape, run: Run) {
-        let Run { rows, scanned_rows, error, elapsed } = run;
+        let Run { rows, scanned_rows, error, elapsed, text } = run;
         let mut successor = None;
         if shape.is_evicted.load(Ordering::Relaxed) {
             successor = Some(lock(&self.known).list_shape(&shape.sql));
@@ -208,9 +212,7 @@ impl Shapes {
                 abbreviate(&shape.sql)
             );
         }
-        if !self.slow.is_zero() && elapsed > self.slow {
-            tracing::warn!(component = "db", "slow statement, {elapsed:.1?}: {}", shape.sql);
-        }
+        self.slow.record(&shape.sql, text.as_deref(), elapsed);
     }
 
     /// Counts a statement whose result has changed in a revalidation.
@@ -308,6 +310,7 @@ pub(crate) struct CountingSink<'a> {
     sink: &'a mut (dyn ResultSink + Send),
     shapes: &'a Shapes,
     of: Vec<Arc<Shape>>,
+    texts: LoggableTexts,
     current: Run,
     completions: Vec<Run>,
 }
@@ -322,22 +325,23 @@ impl<'a> CountingSink<'a> {
             sink,
             shapes,
             of: shapes.of(statements),
+            texts: shapes.slow.texts(statements),
             current: Run::default(),
             completions: Vec::new(),
         }
     }
 
     /// Records the statements, once their results are final.
-    pub(crate) fn finish(self) {
+    pub(crate) fn finish(mut self) {
         for (shape, run) in self.of.iter().zip(self.completions) {
-            self.shapes.count(shape, run);
+            self.shapes.count(shape, Run { text: self.texts.take_next(), ..run });
         }
     }
 
     /// Like [`Self::finish`], for statements that have run on an async worker.
-    pub(crate) fn finish_short(self) {
+    pub(crate) fn finish_short(mut self) {
         for (shape, run) in self.of.iter().zip(self.completions) {
-            self.shapes.count_short(shape, run);
+            self.shapes.count_short(shape, Run { text: self.texts.take_next(), ..run });
         }
     }
 
@@ -399,12 +403,11 @@ mod tests {
                 Run {
                     rows: 2,
                     scanned_rows: 0,
-                    error: (time == 7).then(|| SqlError {
-                        kind: ErrorKind::Sql,
-                        message: String::new(),
-                        origin: rq_sql::Origin::Read,
+                    error: (time == 7).then(|| {
+                        SqlError::new(ErrorKind::Sql, String::new(), rq_sql::Origin::Read)
                     }),
                     elapsed: Duration::from_millis(time),
+                    text: None,
                 },
             );
         };

@@ -283,6 +283,33 @@ impl Membership {
         self.set_vote(name, votes, None).await
     }
 
+    /// Checks that the successor of this leader could demote it, before leadership is transferred.
+    ///
+    /// # Errors
+    /// This node is not the leader, or is the only voter, or is needed for the quorum.
+    pub(crate) async fn check_own_demotion(&self) -> Result<(), Error> {
+        let consensus = &self.replication.consensus;
+        let identity = &self.base.identity;
+        let members = consensus.members();
+        let own = members.iter().find(|member| member.raft_id == identity.raft_id);
+        match own {
+            Some(own) if consensus.leads() => self.check_demotion(own, &members).await,
+            _ => Err(consensus.not_leader(identity)),
+        }
+    }
+
+    /// Checks that the cluster can do without the vote of a voter.
+    async fn check_demotion(
+        &self,
+        voter: &RaftMember,
+        members: &[RaftMember],
+    ) -> Result<(), Error> {
+        if members.iter().filter(|member| member.voter).count() == 1 {
+            return Err(Error::Membership(format!("node {} is the only voter", voter.peer.name)));
+        }
+        self.require_quorum(voter, Absence::Permanent).await
+    }
+
     /// Changes a member's role. Called with `joins` held.
     pub(super) async fn set_vote(
         &self,
@@ -296,14 +323,11 @@ impl Membership {
             return refuse("is not in the cluster");
         };
         let loses_vote = member.voter && !votes;
-        if loses_vote && members.iter().filter(|member| member.voter).count() == 1 {
-            return refuse("is the only voter");
+        if loses_vote {
+            self.check_demotion(member, &members).await?;
         }
         if loses_vote && member.raft_id == self.base.identity.raft_id {
             return refuse("is the leader: transfer leadership first");
-        }
-        if loses_vote {
-            self.require_quorum(member, Absence::Permanent).await?;
         }
         let (consensus, deadline) = (&self.replication.consensus, Instant::now() + CHANGE_TIMEOUT);
         // Store the role before demoting the member, or the maintenance task would promote it again.

@@ -308,6 +308,13 @@ impl Router {
         }
     }
 
+    /// Waits at most `timeout` until this node has learned of a later term than `term`.
+    pub(crate) async fn wait_for_term_after(&self, term: u64, timeout: Duration) {
+        let mut changes = self.consensus.changes();
+        let learning = async { while self.consensus.term() <= term && changes.next().await {} };
+        drop(tokio::time::timeout(timeout, learning).await);
+    }
+
     /// Waits until there is a leader other than the current one.
     async fn next_leader(&self) {
         let before = self.consensus.leader_state();

@@ -184,11 +184,11 @@ fn outcomes() -> Vec<TimedOutcome> {
     };
     let rows =
         vec![vec![Value::Integer(1), Value::Null], vec![Value::Real(f64::MAX), Value::text("x")]];
-    let error = SqlError {
-        kind: ErrorKind::Constraint,
-        message: "UNIQUE constraint failed: t.a".to_owned(),
-        origin: Origin::Write,
-    };
+    let error = SqlError::new(
+        ErrorKind::Constraint,
+        "UNIQUE constraint failed: t.a".to_owned(),
+        Origin::Write,
+    );
     [
         Outcome::Empty,
         Outcome::Done { last_insert_id: Some(-1), rows_affected: Some(2) },

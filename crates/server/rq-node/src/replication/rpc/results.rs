@@ -163,6 +163,8 @@ struct SqlErrorMessage {
     message: String,
     #[prost(bool, tag = "3")]
     write: bool,
+    #[prost(int32, optional, tag = "4")]
+    sqlite_code: Option<i32>,
 }
 
 impl From<TimedOutcome> for OutcomeMessage {
@@ -177,6 +179,7 @@ impl From<TimedOutcome> for OutcomeMessage {
                 kind: write_kind(error.kind),
                 message: error.message,
                 write: error.origin == Origin::Write,
+                sqlite_code: error.sqlite_code,
             }),
         };
         Self {
@@ -202,6 +205,7 @@ impl TryFrom<OutcomeMessage> for TimedOutcome {
                 kind: read_kind(error.kind).unwrap_or(ErrorKind::Other),
                 message: error.message,
                 origin: if error.write { Origin::Write } else { Origin::Read },
+                sqlite_code: error.sqlite_code,
             }),
         };
         Ok(Self {

@@ -89,11 +89,11 @@ impl ResultSink for ResultCollector {
             }
             (End::Rows, Some(rows)) => Outcome::Rows(rows),
             (End::Error(error), _) => Outcome::Error(error),
-            (End::Rows, None) => Outcome::Error(SqlError {
-                kind: ErrorKind::Other,
-                message: "rows without columns".to_owned(),
-                origin: Origin::Read,
-            }),
+            (End::Rows, None) => Outcome::Error(SqlError::new(
+                ErrorKind::Other,
+                "rows without columns".to_owned(),
+                Origin::Read,
+            )),
         };
         self.outcomes.push(TimedOutcome::new(outcome, elapsed));
     }

@@ -74,7 +74,7 @@ impl StatementError {
     /// The inverse of [`Self::of`].
     pub(super) fn into_result(self) -> TimedOutcome {
         let Self { code, kind, message } = self;
-        TimedOutcome::failure(SqlError { kind, message, origin: Origin::Write }, code)
+        TimedOutcome::failure(SqlError::new(kind, message, Origin::Write), code)
     }
 }
 

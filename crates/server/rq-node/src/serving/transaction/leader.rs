@@ -96,10 +96,12 @@ impl Transactions {
         let id = call.id;
         self.renew_reservations(&call);
         self.queues.renew(id);
-        let shapes = match &call.action {
-            Action::Run(step) => self.writes.shapes.of(std::slice::from_ref(&step.statement)),
-            Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),
+        let statements = match &call.action {
+            Action::Run(step) => std::slice::from_ref(&step.statement),
+            Action::Lock | Action::Describe(_) | Action::Commit => &[],
         };
+        let shapes = self.writes.shapes.of(statements);
+        let texts = self.writes.shapes.slow.texts(statements);
         let attempt = AttemptedStatements::of(&call);
         let reply = match call.concurrent {
             Some(concurrent) => {
@@ -109,7 +111,7 @@ impl Transactions {
             None => self.serve_locking(call, credentials, &rights, shapes.first()).await,
         };
         if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
-            self.writes.count(&shapes, std::slice::from_ref(result));
+            self.writes.count(&shapes, texts, std::slice::from_ref(result));
         }
         if let (Ok(Reply::Conflict(_, position)), Some(attempt)) = (&reply, &attempt) {
             self.count_loss(attempt, *position);

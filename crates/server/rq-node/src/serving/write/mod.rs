@@ -43,7 +43,10 @@ use crate::{
     base::{
         BaseLayer,
         command::tag::Tag,
-        observe::shapes::{Run, Shape, Shapes},
+        observe::{
+            shapes::{Run, Shape, Shapes},
+            slow_log::LoggableTexts,
+        },
     },
     replication::ReplicationLayer,
     serving::{
@@ -134,6 +137,7 @@ impl Writes {
 
         self.hosting.before_write().await;
         let shapes = turn.shapes();
+        let texts = self.shapes.slow.texts(&request.statements);
         let mut proposed = match parts::of(&request) {
             // Only this path checks grants. They allow nothing that would need another.
             _ if turn.grants().is_some() => {
@@ -158,7 +162,7 @@ impl Writes {
         }
 
         // The measured costs apply to the writes that the end of this turn admits.
-        self.count(shapes, &proposed.outcome.results);
+        self.count(shapes, texts, &proposed.outcome.results);
         drop(turn);
         self.hosting.wait_until_visible(proposed.index).await;
         Ok(proposed)
@@ -239,7 +243,12 @@ impl Writes {
     }
 
     /// Adds the results of statements that ran on the writer to the statistics.
-    pub(crate) fn count(&self, shapes: &[Arc<Shape>], results: &[TimedOutcome]) {
+    pub(crate) fn count(
+        &self,
+        shapes: &[Arc<Shape>],
+        mut texts: LoggableTexts,
+        results: &[TimedOutcome],
+    ) {
         for (shape, result) in shapes.iter().zip(results) {
             let (rows, error) = match &result.outcome {
                 Outcome::Rows(rows) => (rows.rows.len() as u64, None),
@@ -250,7 +259,13 @@ impl Writes {
             self.base.metrics.execution_errors.add(error.is_some().into());
             self.shapes.count(
                 shape,
-                Run { rows, scanned_rows: result.scanned_rows, error, elapsed: result.elapsed },
+                Run {
+                    rows,
+                    scanned_rows: result.scanned_rows,
+                    error,
+                    elapsed: result.elapsed,
+                    text: texts.take_next(),
+                },
             );
         }
     }

@@ -348,7 +348,7 @@ impl Parking {
         } else {
             (ErrorKind::Other, SKIPPED.to_owned())
         };
-        SqlError { kind, message, origin: Origin::Write }
+        SqlError::new(kind, message, Origin::Write)
     }
 
     /// Whether an entry was skipped because a user has cancelled it.

@@ -59,7 +59,7 @@ pub(crate) fn options(directory: &Path) -> Options {
         reap: crate::Reap::default(),
         sending: crate::Sending::default(),
         recording: crate::Recording::default(),
-        slow_statement: Duration::ZERO,
+        slow_log: crate::SlowLog::default(),
         transactions: crate::TransactionLimits::default(),
         listen_before_founding: Duration::ZERO,
         foreign_keys: false,
