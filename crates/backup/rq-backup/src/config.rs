@@ -21,7 +21,7 @@
 //! | `type` | `sub` |
 //! |---|---|
 //! | `s3` | `access_key_id`, `secret_access_key`, `region`, `bucket`, `path`, `endpoint`, `force_path_style`, `server_side_encryption`, `sse_kms_key_id`, `storage_class`, `profile`, `ca_file` |
-//! | `gcs` | `bucket`, `name`, `credentials_path`, `endpoint`, `ca_file` |
+//! | `gcs` | `bucket`, `name`, `credentials_path`, `kms_key_name`, `endpoint`, `ca_file` |
 //! | `azure` | `account`, `access_key`, `container`, `name`, `endpoint`, `ca_file` |
 //! | `sftp` | `url`, `name`, `key_path`, `ssh_config` |
 //! | `webdav` | `url`, `name`, `username`, `password`, `ca_file` |
@@ -208,6 +208,7 @@ struct GcsKeys {
     bucket: String,
     name: String,
     credentials_path: String,
+    kms_key_name: String,
     ca_file: String,
     endpoint: String,
 }
@@ -433,8 +434,10 @@ fn object_store(
             (Provider::S3, required("path", keys.path)?, required("bucket", keys.bucket)?, settings)
         }
         "gcs" => {
-            let GcsKeys { bucket, name, credentials_path, ca_file, endpoint } = read_sub(document)?;
-            let settings = StoreSettings { endpoint, ca_file, credentials_path, ..none };
+            let GcsKeys { bucket, name, credentials_path, kms_key_name, ca_file, endpoint } =
+                read_sub(document)?;
+            let settings =
+                StoreSettings { endpoint, ca_file, credentials_path, kms_key_name, ..none };
             (Provider::Gcs, required("name", name)?, required("bucket", bucket)?, settings)
         }
         "azure" => {

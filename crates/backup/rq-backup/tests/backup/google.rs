@@ -76,6 +76,40 @@ async fn the_newest_timestamped_backups_are_kept() {
 }
 
 #[tokio::test]
+async fn every_new_object_names_the_kms_key() {
+    const KEY: &str = "projects/p/locations/eu/keyRings/r/cryptoKeys/k";
+    let server = Server::start_as(Dialect::Google).await;
+    let folder = tempfile::tempdir().unwrap();
+    let credentials = account(folder.path());
+    let with_key = |key: &str| {
+        let setting = format!(r#""kms_key_name":"{key}","bucket""#);
+        config(&server, &credentials).replace("\"bucket\"", &setting)
+    };
+    let node = Node::start(&with_key(KEY), &MockDatabase::at(12));
+    node.wait_idle().await;
+    assert_eq!(node.stop().await.num_uploads_ok, 1);
+
+    // The check of a store includes a multipart upload.
+    let url = format!(
+        "gs://backups/check?endpoint={}&credentials-path={}&kms-key-name={KEY}",
+        server.address,
+        credentials.display()
+    );
+    rq_blob::BlobStore::open(&url).unwrap().check().await;
+    assert!(server.has_seen("POST", "?uploads") && server.has_seen("PUT", "daily"));
+    for request in server.requests() {
+        let is_upload = request.starts_with("PUT") || request.starts_with("POST");
+        let creates_object = is_upload && !request.contains("uploadId");
+        assert_eq!(request.ends_with(&format!("key={KEY:?}")), creates_object, "{request}");
+    }
+
+    for invalid in ["k", &format!("{KEY}/cryptoKeyVersions/1"), &KEY.replace("/eu/", "//")] {
+        let refusal = BackupConfig::read(&with_key(invalid), |_| None).unwrap_err().to_string();
+        assert!(refusal.contains("is not of the form projects/"), "{refusal}");
+    }
+}
+
+#[tokio::test]
 async fn an_invalid_key_file_is_named_but_not_shown() {
     let server = Server::start_as(Dialect::Google).await;
     let folder = tempfile::tempdir().unwrap();

@@ -176,7 +176,9 @@ async fn respond(
     let (method, target) = (request.method().to_string(), request.uri().to_string());
     let encryption = ["", "-aws-kms-key-id"]
         .map(|more| request.headers().get(format!("x-amz-server-side-encryption{more}")));
-    shared.seen.lock().unwrap().push(format!("{method} {target} {encryption:?}"));
+    let google_key = request.headers().get("x-goog-encryption-kms-key-name");
+    let google_key = google_key.map(|key| format!(" key={key:?}")).unwrap_or_default();
+    shared.seen.lock().unwrap().push(format!("{method} {target} {encryption:?}{google_key}"));
     let latency = *shared.latency.lock().unwrap();
     if !latency.is_zero() {
         tokio::time::sleep(latency).await;

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::{
     bucket::Connector,
     client_options, endpoint_url,
+    gcs_key::{self, KeyConnector},
     http::LayerConnector,
     settings::{StoreSettings, Variables, given},
 };
@@ -19,6 +20,7 @@ pub(super) fn connector(
     settings: &StoreSettings,
     variables: &Variables,
 ) -> Result<(Connector, Option<String>), OpenError> {
+    let kms_key = given(&settings.kms_key_name).map(gcs_key::parse).transpose()?;
     let mut builder = GoogleCloudStorageBuilder::new();
     if let Some(path) = given(&settings.credentials_path) {
         builder = if read_key_file(Path::new(path))?["type"] == "authorized_user" {
@@ -46,13 +48,8 @@ pub(super) fn connector(
         // Compatible stores and proxies lack the batch API, and objects are deleted one at a time anyway.
         .with_disable_bulk_delete(true);
     let connect: Connector = Arc::new(move |_, retries| {
-        Ok(Arc::new(
-            builder
-                .clone()
-                .with_http_connector(LayerConnector::new(&retries))
-                .with_retry(retries)
-                .build()?,
-        ))
+        let connector = KeyConnector { inner: LayerConnector::new(&retries), key: kms_key.clone() };
+        Ok(Arc::new(builder.clone().with_http_connector(connector).with_retry(retries).build()?))
     });
     Ok((connect, endpoint))
 }

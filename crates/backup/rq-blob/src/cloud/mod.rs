@@ -12,6 +12,7 @@ pub(crate) mod explain;
 mod file_server;
 mod file_upload;
 mod gcs;
+mod gcs_key;
 mod http;
 pub(crate) mod listing;
 mod propfind;

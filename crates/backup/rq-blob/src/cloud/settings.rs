@@ -67,7 +67,7 @@ impl Provider {
                 "sse-kms-key-id",
                 "storage-class",
             ],
-            Self::Gcs => &["endpoint", "ca-file", "credentials-path"],
+            Self::Gcs => &["endpoint", "ca-file", "credentials-path", "kms-key-name"],
             Self::Azure => &["endpoint", "ca-file", "account"],
             Self::Sftp => &["key-path", "ssh-config"],
             Self::WebDav | Self::WebDavTls => &["ca-file", "username"],
@@ -120,6 +120,8 @@ pub struct StoreSettings {
     pub secret_access_key: Secret,
     /// Google: the key file of a service account.
     pub credentials_path: String,
+    /// Google: the Cloud KMS key that encrypts new objects, instead of the default key of the bucket.
+    pub kms_key_name: String,
     /// Azure: the storage account.
     pub account: String,
     /// Azure: the account's key.
@@ -195,6 +197,7 @@ impl StoreSettings {
             "access-key-id" => &mut self.access_key_id.0,
             "secret-access-key" => &mut self.secret_access_key.0,
             "credentials-path" => &mut self.credentials_path,
+            "kms-key-name" => &mut self.kms_key_name,
             "account" => &mut self.account,
             "storage-class" => &mut self.storage_class,
             "key-path" => &mut self.key_path,

@@ -125,8 +125,8 @@ pub enum Store {
     ///
     /// Writes, reads, lists and deletes three small objects, with conditional writes and a multipart upload. A URL can
     /// have these parameters: endpoint and ca-file; for S3 also region, force-path-style, profile, storage-class,
-    /// server-side-encryption and sse-kms-key-id; for Google credentials-path; for Azure account. SFTP has key-path and
-    /// ssh-config, and WebDAV has username and ca-file. See rqctl manual stores.
+    /// server-side-encryption and sse-kms-key-id; for Google credentials-path and kms-key-name; for Azure account. SFTP has
+    /// key-path and ssh-config, and WebDAV has username and ca-file. See rqctl manual stores.
     Check {
         /// Directory, or a URL like `s3://BUCKET/PREFIX?endpoint=URL` [default: the cluster's archive, or the profile's
         /// store]
