@@ -5687,7 +5687,7 @@ module completions {
   ]
 
   def "nu-complete rqctl user add grant" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" "promote" "demote" "optimize" "cdc-hwm-update" ]
   }
 
   def "nu-complete rqctl user add tls" [] {
@@ -5741,7 +5741,7 @@ module completions {
   ]
 
   def "nu-complete rqctl user set grant" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" "promote" "demote" "optimize" "cdc-hwm-update" ]
   }
 
   def "nu-complete rqctl user set tls" [] {
@@ -5892,7 +5892,7 @@ module completions {
   ]
 
   def "nu-complete rqctl user grant permissions" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" "promote" "demote" "optimize" "cdc-hwm-update" ]
   }
 
   def "nu-complete rqctl user grant tls" [] {
@@ -5944,7 +5944,7 @@ module completions {
   ]
 
   def "nu-complete rqctl user revoke permissions" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" "mount-read-only" "promote" "demote" "optimize" "cdc-hwm-update" ]
   }
 
   def "nu-complete rqctl user revoke tls" [] {

@@ -1,6 +1,6 @@
 //! Sends a transaction as one request, and determines from the response whether it was committed.
 //!
-//! rq rolls a transaction back at its first error. rqlite does so too, with one exception: `/db/request` skips a statement that
+//! rq rolls a transaction back at its first error. rqlite does so too, except before 10.3.3: `/db/request` skips a statement that
 //! does not compile, runs the others and commits them. `/db/execute` has no such exception, but returns no rows. So on rqlite, a
 //! transaction that both reads and writes is first validated on `/db/execute` and rolled back there.
 

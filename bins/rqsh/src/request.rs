@@ -9,7 +9,10 @@ use rq_api::{
 };
 use rq_client::{Effect, Statement};
 use rq_command::foreign_keys::explain;
-use rq_sql::classify::{Kind, kind};
+use rq_sql::{
+    classify::{Kind, begins_with, kind},
+    frozen::messages::is_not_authorized,
+};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -18,6 +21,7 @@ use rq_terminal::{
 use crate::{
     connection::Call,
     output::present::{Presenter, StatementOutcome},
+    server::Server,
     session::FailureCause,
     shell::Shell,
     sql::{self, StatementEffect},
@@ -51,6 +55,10 @@ impl Shell {
             !self.options.is_read_only && sql::effect(&text) == StatementEffect::MayWrite;
         if reads && may_write && done.ended.iter().any(is_refused) {
             done = self.send(false, &statements, self.params(level))?;
+        }
+        let may_use_writer = !self.options.is_read_only || sql::is_reading_pragma(&text);
+        if reads && may_use_writer && is_pragma_for_writer(&text, &done) {
+            done = self.send_to_writer(&statements, self.params(level))?;
         }
         // The read endpoint ignores this PRAGMA instead of refusing it.
         let is_ignored = matches!(kind(&text), Kind::PragmaOptimize { .. });
@@ -100,6 +108,29 @@ impl Shell {
         self.call(&Call { path, effect, statements, params, is_export })
     }
 
+    /// Sends a PRAGMA to the endpoint of rqlite that runs it on the writer and returns its rows.
+    fn send_to_writer(
+        &mut self,
+        statements: &[Statement],
+        params: Params,
+    ) -> Result<Execution, Failure> {
+        // The session's settings depend on the server from now on.
+        self.connection.identify_server();
+        let only_reads = statements.iter().all(|it| sql::is_reading_pragma(&it.sql));
+        let effect = if only_reads { Effect::Read } else { Effect::Write };
+        self.call(&Call { path: paths::REQUEST, effect, statements, params, is_export: false })
+    }
+
+    /// The PRAGMAs that precede the statements of a request.
+    fn settings_of(&mut self, call: &Call<'_>) -> Result<Vec<Statement>, Failure> {
+        let mut settings = self.settings_for(call.statements, call.params.transaction)?;
+        // rqlite's read endpoint refuses these.
+        if call.path == paths::QUERY && self.connection.server == Some(Server::Rqlite) {
+            settings.retain(|setting| !sql::is_write_setting(&setting.sql));
+        }
+        Ok(settings)
+    }
+
     /// Sends a request, preceded by the session's PRAGMAs, and prints its results.
     ///
     /// # Errors
@@ -109,7 +140,7 @@ impl Shell {
         if self.invocation.is_interactive {
             self.follow_schema();
         }
-        let settings = self.settings_for(call.statements, call.params.transaction)?;
+        let settings = self.settings_of(call)?;
         // Withhold the output: rows of a transaction that rolls back must not be shown.
         if call.params.transaction {
             self.target.hold();
@@ -209,6 +240,13 @@ impl Shell {
         }
         failure
     }
+}
+
+/// Whether rqlite has refused a PRAGMA on its read endpoint, which runs fewer of them than its
+/// writer does. rq's errors have a code.
+fn is_pragma_for_writer(sql: &str, done: &Execution) -> bool {
+    let is_refused = |ended: &StatementOutcome| matches!(&ended.end, ResultEnd::Error { message, code: None } if is_not_authorized(message));
+    begins_with(sql, &["pragma"]) && done.ended.iter().any(is_refused)
 }
 
 /// Removes the results of the session's PRAGMAs from the start of `ended`.

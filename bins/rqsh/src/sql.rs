@@ -86,6 +86,25 @@ pub(crate) fn setting(sql: &str) -> Option<String> {
     ends_with_request(&name).then(|| name.to_ascii_lowercase())
 }
 
+/// Whether a statement sets a PRAGMA that has no effect on reads.
+pub(crate) fn is_write_setting(sql: &str) -> bool {
+    const NAMES: [&str; 3] = ["analysis_limit", "defer_foreign_keys", "foreign_keys"];
+    setting(sql).is_some_and(|name| NAMES.contains(&name.as_str()))
+}
+
+/// Whether a PRAGMA only shows a value or checks the database.
+pub(crate) fn is_reading_pragma(sql: &str) -> bool {
+    const CHECKS: [&str; 2] = ["integrity_check", "quick_check"];
+    const ACTIONS: [&str; 3] = ["incremental_vacuum", "optimize", "wal_checkpoint"];
+    match pragma_assignment(sql) {
+        Some((name, _)) => CHECKS.iter().any(|check| name.eq_ignore_ascii_case(check)),
+        None => {
+            !tokens(sql).any(|token| matches!(token.text, "=" | "==" | "("))
+                && !ACTIONS.iter().any(|action| mentions(sql, action))
+        }
+    }
+}
+
 /// Whether the statement can be prefixed with EXPLAIN.
 pub(crate) fn has_plan(sql: &str) -> bool {
     let is_pragma = first_keyword(sql).is_some_and(|first| first.eq_ignore_ascii_case("pragma"));

@@ -218,3 +218,52 @@ fn demoting_the_leader_fails_before_leadership_is_transferred() {
     assert_eq!(ended.code, Some(12), "{ended:?}");
     assert!(server.lines().iter().all(|line| line.starts_with("GET")), "{:?}", server.lines());
 }
+
+/// A mock of three voters. Node 1 is the leader until it steps down, and votes until it is demoted.
+fn rqlite_with_leader(can_demote: bool) -> Server {
+    use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+    let has_stepped_down = AtomicBool::new(false);
+    let is_demoted = AtomicBool::new(false);
+    Server::start(move |seen| match seen.line.split('?').next().unwrap() {
+        "GET /status" => http_response("200 OK", STATUS),
+        "GET /readyz" => http_response("200 OK", "[+]node ok\n[+]leader ok\n[+]store ok"),
+        "GET /nodes" => {
+            let mut nodes = [1, 2, 3].map(|id| node(seen, id, true));
+            nodes[0]["leader"] = json!(!has_stepped_down.load(SeqCst));
+            nodes[1]["leader"] = json!(has_stepped_down.load(SeqCst));
+            nodes[0]["voter"] = json!(!is_demoted.load(SeqCst));
+            http_response("200 OK", json!({ "nodes": nodes }).to_string())
+        }
+        "POST /leader" => {
+            has_stepped_down.store(true, SeqCst);
+            http_response("200 OK", "")
+        }
+        "GET /demote" if can_demote => http_response("405 Method Not Allowed", ""),
+        "POST /demote" if can_demote && seen.body == br#"{"id":"1"}"# => {
+            is_demoted.store(true, SeqCst);
+            http_response("200 OK", "")
+        }
+        "POST /demote" if can_demote => {
+            http_response("404 Not Found", r#"{"error":"node not found in cluster"}"#)
+        }
+        _ => http_response("404 Not Found", ""),
+    })
+}
+
+#[test]
+fn the_leader_is_demoted_if_the_server_can_demote() {
+    for (can_demote, name, is_done, text) in [
+        (true, "1", true, "node 1 is now a read replica"),
+        (true, "3", false, ": node not found in cluster"),
+        (false, "1", false, "cannot promote or demote nodes"),
+    ] {
+        let server = rqlite_with_leader(can_demote);
+        let words = ["node", "demote", name, "--yes", "--confirm", name, "--host", &server.address];
+        let ended = run(&home(), &words);
+        assert_eq!(ended.code == Some(0), is_done, "{ended:?}");
+        assert!(format!("{}{}", ended.stdout, ended.stderr).contains(text), "{ended:?}");
+        let has_transferred = server.lines().iter().any(|line| line.starts_with("POST /leader"));
+        assert_eq!(has_transferred, is_done);
+    }
+}

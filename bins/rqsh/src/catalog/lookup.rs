@@ -10,7 +10,8 @@ pub(crate) const DATA_COMMANDS: [&str; 7] =
     ["undo", "batch", "shrink", "import", "restore", "load", "boot"];
 
 /// The commands that change the cluster.
-pub(crate) const CLUSTER_COMMANDS: [&str; 4] = ["remove", "stepdown", "snapshot", "reap"];
+pub(crate) const CLUSTER_COMMANDS: [&str; 6] =
+    ["promote", "demote", "remove", "stepdown", "snapshot", "reap"];
 
 /// Commands of psql and sqlite3, with advice on their equivalents here.
 const FOREIGN_COMMANDS: [(&str, &str); 14] = [

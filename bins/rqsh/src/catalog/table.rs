@@ -141,12 +141,15 @@ commands! {
     Leader "leader" ("") ArgumentKind::Nothing, "Show the leader";
     Ready "ready" ("") ArgumentKind::Nothing, "Check whether the cluster is ready";
     Stepdown "stepdown" ("[NODE]") ArgumentKind::Node, "Transfer leadership";
+    Promote "promote" ("NODE") ArgumentKind::Node, "Make a read replica a voter";
+    Demote "demote" ("NODE") ArgumentKind::Node, "Make a voter a read replica";
     Remove "remove" ("NODE") ArgumentKind::Node, "Remove a node from the cluster permanently";
     Shrink "shrink" ("[--dry-run] [--for TIME] ...") ArgumentKind::Nothing, "Return the free pages of the database to the file system; .shrink --help lists all flags";
     Snapshot "snapshot" ("[--node NODE | ENTRIES]") ArgumentKind::Nothing, "Take a snapshot and truncate the Raft log, keeping ENTRIES entries if given";
     Reap "reap" ("") ArgumentKind::Nothing, "Remove old snapshots";
     Expvar "expvar" ("[KEY]") ArgumentKind::Nothing, "Show the counters of a node";
     Extensions "extensions" ("") ArgumentKind::Nothing, "List the loaded SQLite extensions";
+    Web "web" ("") ArgumentKind::Nothing, "Open the web console of the current host in a browser, or in $BROWSER";
     Sysdump "sysdump" ("FILE") ArgumentKind::File, "Write diagnostics from all members to a file";
     Import "import" ("FILE TABLE [--dry-run] [--create] [--existing skip|update] [--rejects FILE] [--no-header] ...") ArgumentKind::FileAndTable, "Insert the rows of a CSV, TSV or JSON file into a table; .import --help lists all flags";
     Writes "writes" ("[TABLE [KEY]]") ArgumentKind::Table, "List the cluster's recent writes, those to a table, or the changes of one row";
@@ -165,8 +168,8 @@ mod tests {
     use super::*;
 
     /// The commands of rqlite's shell.
-    const RQLITE_COMMANDS: &str = "backup blobarray boot changes consistency dump exit expvar extensions forcewrites help indexes leader mode \
-                             nodes output quit read ready reap remove restore schema show snapshot status stepdown sysdump tables timer";
+    const RQLITE_COMMANDS: &str = "backup blobarray boot changes consistency demote dump exit expvar extensions forcewrites help indexes leader mode \
+                             nodes output promote quit read ready reap remove restore schema show snapshot status stepdown sysdump tables timer web";
 
     #[test]
     fn names_are_unique_and_include_all_rqlite_commands() {

@@ -49,6 +49,13 @@ struct StepdownArgs {
     node: Option<String>,
 }
 
+/// The arguments of `.promote` and `.demote`.
+#[derive(Args)]
+struct RoleArgs {
+    /// Node ID
+    node: String,
+}
+
 /// The arguments of `.remove`.
 #[derive(Args)]
 struct RemoveArgs {
@@ -113,6 +120,20 @@ pub(super) fn stepdown(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
     run(shell, arguments, async |context, args: StepdownArgs| {
         let command = args.node.map_or(Leader::Stepdown, |node| Leader::Transfer { node });
         commands::members::leader::run(context, &command).await
+    })
+}
+
+/// `.promote`.
+pub(super) fn promote(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
+    run(shell, arguments, async |context, RoleArgs { node }| {
+        commands::members::node::run(context, &Node::Promote { node }).await
+    })
+}
+
+/// `.demote`.
+pub(super) fn demote(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
+    run(shell, arguments, async |context, RoleArgs { node }| {
+        commands::members::node::run(context, &Node::Demote { node }).await
     })
 }
 

@@ -13,9 +13,11 @@ use crate::{
 };
 
 /// The dot commands that take the same arguments as a command of `rqctl`.
-const IN_RQCTL: [(&str, &str); 7] = [
+const IN_RQCTL: [(&str, &str); 9] = [
     ("leader", "leader show"),
     ("ready", "health"),
+    ("promote", "node promote"),
+    ("demote", "node demote"),
     ("remove", "node remove"),
     ("backup", "backup create"),
     ("restore", "restore run"),

@@ -19,6 +19,7 @@ mod settings;
 mod shapes;
 mod shrink;
 mod watch;
+mod web;
 mod writes;
 
 use rq_terminal::failure::Failure;
@@ -149,6 +150,9 @@ fn handler(id: CommandId) -> Handler {
         CommandId::Leader => cluster::leader,
         CommandId::Ready => cluster::ready,
         CommandId::Stepdown => cluster::stepdown,
+        CommandId::Promote => cluster::promote,
+        CommandId::Demote => cluster::demote,
+        CommandId::Web => web::web,
         CommandId::Remove => cluster::remove,
         CommandId::Snapshot => cluster::snapshot,
         CommandId::Reap => cluster::reap,

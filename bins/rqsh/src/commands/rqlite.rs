@@ -45,6 +45,7 @@ pub(super) fn run(shell: &mut Shell, name: &str, rest: &str) -> Option<Result<()
             .and_then(|()| print(b"Database restored successfully.\n")),
         ("boot", path) => replace(shell, cluster::boot, name, path)
             .and_then(|()| print(b"Node booted successfully.\n")),
+        ("demote", node) => delegate(shell, cluster::demote, name, vec![node.to_owned()], node),
         ("remove", node) => delegate(shell, cluster::remove, name, vec![node.to_owned()], node),
         _ => return None,
     })

@@ -32,6 +32,9 @@ mod pseudo_terminal;
 /// What the shell reports about the outcome of a write, on rq and on rqlite.
 mod outcomes;
 
+/// The behavior of rqlite 10.11, and the commands of its shell.
+mod newer_rqlite;
+
 /// Transactions on the server.
 mod transactions;
 

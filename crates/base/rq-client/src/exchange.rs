@@ -62,14 +62,16 @@ pub(crate) async fn exchange(
             };
             trace(&format!("{} {url}: {outcome}, {:.1?}", request.method, began.elapsed()));
         }
-        let response = response?;
+        let mut response = response?;
         let target = response.headers().get(LOCATION).filter(|_| {
             // 303 is not followed: it means that the request was executed, and only points to the result.
             matches!(response.status().as_u16(), 301 | 302 | 307 | 308)
         });
         let Some(target) = target else {
             let response = Response {
-                inner: response,
+                status: response.status(),
+                headers: std::mem::take(response.headers_mut()),
+                body: response.into(),
                 read_ahead: None,
                 host: host.clone(),
                 user: client

@@ -1,10 +1,11 @@
 //! A response: its headers, its streamed body, and the conversion of error responses to errors.
 
-use std::time::Duration;
+use std::{future::poll_fn, pin::Pin, time::Duration};
 
 use bytes::Bytes;
+use http_body::Body as _;
 use reqwest::{
-    StatusCode,
+    Body, StatusCode,
     header::{CONTENT_TYPE, HeaderMap, SERVER},
 };
 use rq_api::error::{Code, Outcome, read_header};
@@ -23,7 +24,9 @@ const REFUSAL_BYTES_MAX: usize = 64 << 10;
 /// A host's response, whose body has not been read yet.
 #[derive(Debug)]
 pub struct Response {
-    pub(crate) inner: reqwest::Response,
+    pub(crate) status: StatusCode,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Body,
     /// A chunk that was received, and not yet returned.
     pub(crate) read_ahead: Option<Bytes>,
     pub(crate) host: Host,
@@ -43,12 +46,12 @@ impl Response {
 
     /// The status.
     pub fn status(&self) -> StatusCode {
-        self.inner.status()
+        self.status
     }
 
     /// The headers.
     pub fn headers(&self) -> &HeaderMap {
-        self.inner.headers()
+        &self.headers
     }
 
     /// The release of the node that responded; `None` for rqlite, and behind a proxy that hides it.
@@ -74,23 +77,39 @@ impl Response {
         };
         let is_backup = self.headers().contains_key(headers::INDEX);
         if is_backup && let Some(cause) = chunk.as_deref().and_then(abort_notice::decode) {
-            self.read_ahead = self.receive().await.map_err(|_| Error::Refused {
-                host: self.host.to_string(),
-                status: StatusCode::INTERNAL_SERVER_ERROR.as_u16(),
-                code: Some(Code::Internal),
-                outcome: Outcome::NotDone,
-                message: format!("the backup failed: {cause}"),
-            })?;
+            self.read_ahead = self.receive().await.map_err(|_| self.failed_backup(cause))?;
         }
         Ok(chunk)
+    }
+
+    fn failed_backup(&self, cause: &str) -> Error {
+        Error::Refused {
+            host: self.host.to_string(),
+            status: StatusCode::INTERNAL_SERVER_ERROR.as_u16(),
+            code: Some(Code::Internal),
+            outcome: Outcome::NotDone,
+            message: format!("the backup failed: {cause}"),
+        }
     }
 
     async fn receive(&mut self) -> Result<Option<Bytes>, Error> {
         let idle_deadline = Instant::now() + self.silence;
         let until = self.deadline.map_or(idle_deadline, |deadline| deadline.at.min(idle_deadline));
-        let reason = match timeout_at(until, self.inner.chunk()).await {
-            Ok(Ok(chunk)) => return Ok(chunk),
-            Ok(Err(_)) => "the response was truncated".to_owned(),
+        let frame = poll_fn(|context| Pin::new(&mut self.body).poll_frame(context));
+        let reason = match timeout_at(until, frame).await {
+            Ok(None) => return Ok(None),
+            Ok(Some(Ok(frame))) => {
+                // Trailers are the last frame.
+                let trailers = frame.trailers_ref();
+                let cause = trailers.and_then(|trailers| trailers.get(headers::STREAM_ERROR));
+                return match cause.filter(|cause| !cause.is_empty()) {
+                    Some(cause) => {
+                        Err(self.failed_backup(&String::from_utf8_lossy(cause.as_bytes())))
+                    }
+                    None => Ok(frame.into_data().ok()),
+                };
+            }
+            Ok(Some(Err(_))) => "the response was truncated".to_owned(),
             Err(_)
                 if let Some(Deadline { limit, .. }) =
                     self.deadline.filter(|_| until < idle_deadline) =>
@@ -218,7 +237,7 @@ impl Response {
                 break;
             }
         }
-        let mut message = String::from_utf8_lossy(&text).trim().to_owned();
+        let mut message = message_of(&text);
         if self.is_gateway_error() && message.starts_with('<') {
             message = format!(
                 "a proxy responded with status {}: it cannot reach a node, or timed out waiting for one",
@@ -250,6 +269,20 @@ impl Response {
             message = format!("{message} ({detail})");
         }
         self.failure(message)
+    }
+}
+
+/// The message in the body of an error response, which is text, or JSON with only the key `error`.
+fn message_of(body: &[u8]) -> String {
+    #[derive(serde::Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct JsonError {
+        error: String,
+    }
+
+    match serde_json::from_slice(body) {
+        Ok(JsonError { error }) => error,
+        Err(_) => String::from_utf8_lossy(body).trim().to_owned(),
     }
 }
 

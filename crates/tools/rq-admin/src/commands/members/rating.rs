@@ -186,8 +186,12 @@ impl RatedCluster {
         match failure.exit {
             Exit::NotReady | Exit::Unreachable => return Ok(Attempt::Outdated(failure.message)),
             Exit::Unauthorized => {
-                let permission =
-                    if action.path() == paths::MEMBERS_DRAIN { "leader-ops" } else { "remove" };
+                let permission = match action {
+                    MemberAction::Promote => "promote or remove",
+                    MemberAction::Demote => "demote or remove",
+                    MemberAction::Remove | MemberAction::ForceRemove => "remove",
+                    MemberAction::Drain { .. } | MemberAction::Resume => "leader-ops",
+                };
                 failure.message.push_str(&format!("\nThis needs the permission {permission}"));
             }
             _ => {}
@@ -232,7 +236,7 @@ async fn submit_unconditionally(
         MemberAction::ForceRemove => Ok(client.force_remove(name).await?),
         MemberAction::Promote | MemberAction::Demote => {
             match client.set_vote(name, action == MemberAction::Promote).await {
-                Err(Error::Refused { status: 404, host, .. }) => {
+                Err(Error::Refused { status: 404, code: None, host, .. }) => {
                     Err(roles_unsupported(&host, name))
                 }
                 changed => Ok(changed?),

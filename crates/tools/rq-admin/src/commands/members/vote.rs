@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rq_api::membership::MemberAction;
-use rq_client::Client;
-use rq_command::{Context, rqlite::RqliteNode, survey::ClusterRequests as _};
+use rq_api::{membership::MemberAction, paths};
+use rq_client::{Client, Request};
+use rq_command::{Context, survey::ClusterRequests as _};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,
@@ -90,10 +90,17 @@ pub(super) async fn demote(
         return Ok(Attempt::Done(()));
     }
     // Do not transfer leadership for a change that cannot follow.
-    if member.is_leader() && RqliteNode::probe(client).await.is_some() {
+    if member.is_leader() && !rated.supports_holds() && lacks_roles(client).await {
         return Err(roles_unsupported(&client.preferred_host().to_string(), name));
     }
     set(context, client, rated, name, false).await
+}
+
+/// Whether the server has no endpoint that demotes nodes, like rqlite before 10.6. One that has it
+/// refuses a GET with another status.
+async fn lacks_roles(client: &Client) -> bool {
+    let response = client.send(Request::get(paths::DEMOTE)).await;
+    response.is_ok_and(|response| response.status().as_u16() == 404)
 }
 
 /// Changes the member's role, waits until that is visible, and reports it.

@@ -311,7 +311,7 @@ pub(super) async fn download(
         progress = Progress::begin("storing", reduced.length(), context.progress());
         reduced
     };
-    // rqlite, which sends no index, writes dumps that cannot be restored if there are virtual tables.
+    // rqlite sends no index. Before 10.10, its dumps cannot be restored if there are virtual tables.
     let needs_check = !args.no_check && (kind == Kind::Sqlite || metadata.index.is_none());
     let plain = target
         .file()
@@ -385,7 +385,7 @@ async fn route(
     if let Some(name) = &args.node {
         return Ok((list_members(client).await?.member(name)?.client(client)?, params.clone()));
     }
-    // A follower of rqlite cannot forward a compressed backup: it hangs for 30 s, and appends an error to the data.
+    // Before 10.11, a follower of rqlite cannot forward a compressed backup: it hangs for 30 s, and appends an error.
     let must_avoid_follower = params.compress.is_some()
         && RqliteNode::probe(client).await.is_some_and(|node| !node.is_leader);
     if !must_avoid_follower {
@@ -402,8 +402,8 @@ async fn check_dump(context: &Context, file: &Path) -> Result<(), Failure> {
     match crate::backup::integrity::run_dump(file, context.progress()).await {
         Err(Failure { exit: Exit::Invalid, message }) => {
             let message = format!(
-                "no backup was made: the server's SQL dump cannot be restored: {message}. rqlite cannot dump virtual tables \
-                 (FTS, R*Tree), or some tables without the indexes of the others. Use --format=sqlite, or --no-check to keep \
+                "no backup was made: the server's SQL dump cannot be restored: {message}. Older versions of rqlite cannot dump \
+                 virtual tables (FTS, R*Tree), or some tables without the indexes of the others. Use --format=sqlite, or --no-check to keep \
                  the dump anyway"
             );
             Err(Failure::new(Exit::Incompatible, message))
