@@ -134,6 +134,8 @@ fn every_flag_is_a_key_and_the_printed_configuration_reads_back() {
     assert_eq!(printed.lines().filter(is_setting).count(), settings);
     // An empty value shows that there is no default, and is not valid for every type.
     let set = printed.lines().filter(is_setting).filter(|line| !line.ends_with("\"\""));
+    // Of two names for one setting, only the last counts as set.
+    let set = set.filter(|line| !line.starts_with("#otlp-interval"));
     let set: Vec<_> = set.map(|line| line.trim_start_matches('#')).collect();
     let again = print(&set.join("\n"));
     assert_eq!(again.code, 0, "{}", again.text);
