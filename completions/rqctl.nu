@@ -205,6 +205,55 @@ module completions {
     --help(-h)                # Print help (see more with '--help')
   ]
 
+  def "nu-complete rqctl report tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl report output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl report progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl report log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Show what happened during a period: the incidents, their causes, and the costliest statements
+  export extern "rqctl report" [
+    --since: string           # Start of the period, like 22:00, 12h for twelve hours ago, or 2026-11-20T10:00Z. Without a zone, local time [default: 24 hours before its end]
+    --until: string           # End of the period [default: now]
+    --at: string              # Report on the 15 minutes before and after this time
+    --dir: path               # Also read the data directory of a node that is down, or a file from diag bundle; may be repeated. No cluster is needed then
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl report tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Timeout for a request, and for a store that makes no progress, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl report output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl report progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl report log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+  ]
+
   def "nu-complete rqctl demo tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -3218,7 +3267,7 @@ module completions {
   ]
 
   def "nu-complete rqctl query stats sort" [] {
-    [ "time" "runs" "mean" "rows" "scanned" ]
+    [ "time" "runs" "mean" "rows" "scanned" "steps" ]
   }
 
   def "nu-complete rqctl query stats tls" [] {
@@ -6136,7 +6185,7 @@ module completions {
   ]
 
   def "nu-complete rqctl runbook name" [] {
-    [ "lost-node" "lost-quorum" "lost-quorum-containers" "lost-cluster" "lost-key" "damaged-file" "roll-back" "full-disk" "split-network" "two-clusters" "app-down" "stuck-mount" "upgrade" "app-upgrade" "certificates" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" ]
+    [ "lost-node" "lost-quorum" "lost-quorum-containers" "lost-cluster" "lost-key" "damaged-file" "roll-back" "full-disk" "split-network" "two-clusters" "app-down" "stuck-mount" "after-an-incident" "upgrade" "app-upgrade" "certificates" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" ]
   }
 
   def "nu-complete rqctl runbook tls" [] {
@@ -6810,6 +6859,10 @@ module completions {
 
   # Review a cluster for production: voters, security, backups, disks and settings
   export extern "rqctl help doctor" [
+  ]
+
+  # Show what happened during a period: the incidents, their causes, and the costliest statements
+  export extern "rqctl help report" [
   ]
 
   # Start a local cluster with sample data, and open a SQL shell on it

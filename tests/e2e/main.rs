@@ -126,6 +126,9 @@ mod roll_checks;
 /// Settings that would leave a node open, and `rqd -check`.
 mod unsafe_settings;
 
+/// The recorder, and `rqctl report`.
+mod report;
+
 /// Requests that one node relays to another.
 mod relay;
 

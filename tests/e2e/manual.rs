@@ -64,6 +64,7 @@ executed! {
     runbook_lost_cluster "runbooks/lost-cluster",
     runbook_lost_key "runbooks/lost-key",
     runbook_roll_back "runbooks/roll-back",
+    runbook_after_an_incident "runbooks/after-an-incident",
     runbook_full_disk "runbooks/full-disk",
     runbook_two_clusters "runbooks/two-clusters",
     runbook_upgrade "runbooks/upgrade",

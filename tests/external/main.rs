@@ -93,6 +93,9 @@ mod nemesis;
 /// Links that fail in part, and imperfect ones that must raise no alarm.
 mod links;
 
+/// Reports on the faults that need root.
+mod report;
+
 /// Host names whose addresses change, with slow or no DNS.
 mod names;
 
@@ -190,6 +193,7 @@ fn main() -> ExitCode {
         deployments::suites(),
         nemesis::suites(),
         links::suites(),
+        report::suites(),
         names::suites(),
         raft_port::suites(),
         wrong_clock::suites(),

@@ -56,6 +56,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("rq-otlp", &["rq-api", "rq-outbound"]),
     ("rq-rows", &["rq-sql", "rq-text"]),
     ("rq-history", &["rq-sql"]),
+    ("rq-recorder", &["rq-health", "rq-history", "rq-sql", "rq-text"]),
     ("rq-undo", &["rq-history", "rq-sql"]),
     ("rq-sqlite", &["rq-history", "rq-sql", "rq-text", "rq-sqlite-source", "rq-undo"]),
     ("rq-sqlite-source", &[]),
@@ -68,6 +69,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-health",
             "rq-history",
             "rq-mount-protocol",
+            "rq-recorder",
             "rq-sql",
             "rq-sqlite",
             "rq-storage",
@@ -82,6 +84,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "rq-http",
         &[
             "rq-history",
+            "rq-recorder",
             "rq-resolver",
             "rq-mount-protocol",
             "rq-api",
@@ -186,6 +189,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-health",
             "rq-history",
             "rq-mount-protocol",
+            "rq-recorder",
             "rq-recovery",
             "rq-rows",
             "rq-sql",
@@ -316,14 +320,14 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("argon2", &["rq-security"]),
     ("x509-cert", &["rq-security"]),
     ("zstd", &["rq-compression", "rq-backup", "rq-node", "rqctl"]),
-    ("prost", &["rq-history", "rq-mount-protocol", "rq-node", "rq-otlp", "rq-undo"]),
+    ("prost", &["rq-history", "rq-mount-protocol", "rq-node", "rq-otlp", "rq-recorder", "rq-undo"]),
     ("mimalloc", &["rqd", "xtask"]),
     ("goldenscript", &["dev-features", "rq-sql", "rq-sqlite", "rq-storage", "rq-node", "rq-tests"]),
 ];
 
 /// Crates that have no async runtime and no networking.
 const SYNCHRONOUS: &[&str] =
-    &["rq-history", "rq-sql", "rq-storage", "rq-sqlite", "rq-undo", "rq-api"];
+    &["rq-history", "rq-recorder", "rq-sql", "rq-storage", "rq-sqlite", "rq-undo", "rq-api"];
 
 /// The libraries that a synchronous crate must not depend on.
 const ASYNCHRONOUS: &[&str] =

@@ -42,10 +42,10 @@ mod zone;
 use std::{path::Path, process::ExitCode, sync::Arc, thread, time::Duration};
 
 use rq_backup::RestoreConfig;
-use rq_http::{NodeSlot, Server};
+use rq_http::{NodeSlot, RunningRecorder, Server};
 use rq_node::{Environment, Node, internode::TcpNetwork};
 use rq_security::{ServerTls, Users};
-use tokio::time::Instant;
+use tokio::{task::JoinHandle, time::Instant};
 
 use self::{
     cluster::Internode,
@@ -109,7 +109,8 @@ pub(crate) fn run(invocation: &Invocation, mut config: Config) -> ExitCode {
         tracing::error!("cannot start threads: {error}");
         return ExitCode::FAILURE;
     }
-    let code = match runtime.block_on(serve(invocation, config, signals)) {
+    log_start(invocation, &config);
+    let code = match runtime.block_on(serve(config, signals)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(reason) => {
             tracing::error!("{reason}");
@@ -121,12 +122,7 @@ pub(crate) fn run(invocation: &Invocation, mut config: Config) -> ExitCode {
     code
 }
 
-async fn serve(
-    invocation: &Invocation,
-    config: Config,
-    mut signals: Signals,
-) -> Result<(), String> {
-    log_start(invocation, &config);
+async fn serve(config: Config, mut signals: Signals) -> Result<(), String> {
     zone::check_at_start(&config)?;
     let supervisor = Supervisor::find();
     let backups = backups::read(&config)?;
@@ -152,6 +148,7 @@ async fn serve(
     let archive = archive::start(&config, &node, &slot);
     slot.show_setup(setup::describe(&config, backups.as_ref(), &node));
     slot.fill(node.clone());
+    let recorder = server.start_recorder(config.limits.recorder_bytes);
     if let Some(source) = &discovery {
         discovery::start(source, &config, &node, &slot);
     }
@@ -160,18 +157,26 @@ async fn serve(
     let changes =
         changes::CdcThread::start(changes, archive.as_ref(), &config, &users, &node, &slot)?;
     let metrics = metrics::MetricsExporter::start(&config, node.id(), &server, &slot)?;
-    let network = internode.network;
-    let running =
-        RunningNode { server, node, archive, backups, changes, metrics, network, users, config };
+    let running = RunningNode {
+        server,
+        node,
+        archive,
+        backups,
+        changes,
+        metrics,
+        recorder,
+        network: internode.network,
+        users,
+        config,
+    };
     let restore = tokio::select! {
         // With nothing to fetch, a signal that has come meanwhile is an ordinary stop.
         biased;
         fetched = running.prepare_data(restore, &slot) => fetched,
         () = signals.first() => Err("stopped by a signal while downloading a backup".to_owned()),
     };
-    let forming = set_aside.forming(&running.config.cluster.forming);
     let mut restoring = None;
-    let mut outcome = match (restore, forming) {
+    let mut outcome = match (restore, set_aside.forming(&running.config.cluster.forming)) {
         (Ok(restore), Ok(forming)) => {
             restoring = restore.map(|restore| tokio::spawn(restore));
             let (RunningNode { node, config, users, .. }, source) = (&running, discovery.as_ref());
@@ -183,15 +188,7 @@ async fn serve(
     .map_err(|reason| set_aside.explain(reason));
     if outcome.is_ok() {
         set_aside.remove();
-        running.watch_membership();
-        log_ready(&running.config, &supervisor);
-        outcome = tokio::select! {
-            () = signals.first() => Ok(()),
-            never = Box::pin(heartbeat::run(&running)) => match never {},
-            never = stalls::log(&slot) => match never {},
-            reason = running.node.stopped() => Err(format!("the node cannot continue: {reason}")),
-            Some(Ok(Err(reason))) = async { Some(restoring.as_mut()?.await) } => Err(reason),
-        };
+        outcome = running.run(&slot, &supervisor, restoring, &mut signals).await;
     }
     supervisor.stopping();
     Box::pin(shut_down(running, outcome, &mut signals)).await
@@ -223,6 +220,7 @@ struct RunningNode {
     backups: Option<backups::AutoBackups>,
     changes: Option<changes::CdcThread>,
     metrics: Option<metrics::MetricsExporter>,
+    recorder: Option<RunningRecorder>,
     network: Arc<TcpNetwork>,
     users: Arc<Users>,
     config: Config,
@@ -240,6 +238,25 @@ impl RunningNode {
         restore::prepare(backup, archive.clone(), config, node, slot).await
     }
 
+    /// Announces that the node is ready. Then waits for a signal, or for the failure of the node or of its initial restore.
+    async fn run(
+        &self,
+        slot: &NodeSlot,
+        supervisor: &Supervisor,
+        mut restoring: Option<JoinHandle<Result<(), String>>>,
+        signals: &mut Signals,
+    ) -> Result<(), String> {
+        self.watch_membership();
+        log_ready(&self.config, supervisor);
+        tokio::select! {
+            () = signals.first() => Ok(()),
+            never = Box::pin(heartbeat::run(self)) => match never {},
+            never = stalls::log(slot) => match never {},
+            reason = self.node.stopped() => Err(format!("the node cannot continue: {reason}")),
+            Some(Ok(Err(reason))) = async { Some(restoring.as_mut()?.await) } => Err(reason),
+        }
+    }
+
     /// Shuts down Raft when the node is removed from its cluster, if so configured.
     fn watch_membership(&self) {
         if self.config.cluster.stop_when_removed {
@@ -253,8 +270,18 @@ impl RunningNode {
     /// # Errors
     /// The node was configured to leave its cluster, but could not.
     async fn stop(self, is_failed: bool) -> Result<(), String> {
-        let Self { server, node, archive, backups, changes, metrics, network, users, config } =
-            self;
+        let Self {
+            server,
+            node,
+            archive,
+            backups,
+            changes,
+            metrics,
+            recorder,
+            network,
+            users,
+            config,
+        } = self;
         let drained_by = Instant::now() + DRAIN_TIME;
         let no_backups = async {
             if let Some(backups) = backups {
@@ -269,6 +296,9 @@ impl RunningNode {
         tracing::info!(component = "http", "closing HTTP service on {}", server.local_addr());
         if !server.stop(drained_by.saturating_duration_since(Instant::now())).await {
             tracing::warn!(component = "http", "requests that did not finish in time were dropped");
+        }
+        if let Some(recorder) = recorder {
+            recorder.stop(is_failed);
         }
         if let Some(archive) = archive {
             archive::stop(&archive, &node, drained_by).await;

@@ -42,6 +42,7 @@ inspect() {
   eventually prints 'applied_index +[0-9]' rqctl node show 2
   eventually prints 'ok +disk' rqctl doctor --fail-on critical
   prints '^3$' rqctl api GET /relay/3/status --jq .store.node_id
+  prints 'ncidents? from' rqctl report
   rqctl diag bundle diagnostics.tar
   rqctl snapshot create --node 2
   rqctl snapshot reap --node 3

@@ -14,7 +14,7 @@ const GLOBAL_OPTIONS: &str = "Global options (--host, --output, --yes and more):
 /// The start of the help of `rqctl` itself.
 const COMMON_TASKS: &str = "\
 Common tasks:
-  Check the cluster   rqctl status, rqctl top, rqctl doctor
+  Check the cluster   rqctl status, rqctl top, rqctl report, rqctl doctor
   Back up             rqctl backup create FILE, rqctl backup verify FILE
   Restart or remove   rqctl node roll -- COMMAND, rqctl node remove ID
   Make large changes  rqctl rehearse FILE, rqctl batch SQL, rqctl shrink
@@ -40,7 +40,7 @@ To start:
 /// The headings in the help of `rqctl` itself, each with its commands.
 const TASKS: [(&str, &[&str]); 10] = [
     ("Set up a cluster", &["demo", "init", "user", "tls"]),
-    ("Check a cluster", &["status", "top", "query", "health", "doctor", "bench", "diag"]),
+    ("Check a cluster", &["status", "top", "report", "query", "health", "doctor", "bench", "diag"]),
     ("Manage a cluster", &["node", "leader", "transaction", "snapshot", "shrink", "recover"]),
     ("Prevent, find and undo a mistake", &["rehearse", "history", "diff", "undo"]),
     ("Back up", &["backup", "archive", "store"]),

@@ -14,8 +14,8 @@ use clap::{
     builder::PossibleValuesParser, error::ErrorKind,
 };
 use rq_admin::cli::{
-    Batch, Diff, Doctor, Health, History, Leader, Node, Query, Rehearse, Shrink, Snapshot, Status,
-    Transaction, Undo,
+    Batch, Diff, Doctor, Health, History, Leader, Node, Query, Rehearse, Report, Shrink, Snapshot,
+    Status, Transaction, Undo,
 };
 use rq_app::cli::{App, Mount};
 use rq_command::cli::GlobalOptions;
@@ -70,6 +70,11 @@ pub enum Command {
     /// Each finding has a severity and a remedy. Exits with code 8 if there is a warning or a critical problem. With
     /// --quiet, it prints nothing otherwise, which suits cron.
     Doctor(Doctor),
+    /// Show what happened during a period: the incidents, their causes, and the costliest statements
+    ///
+    /// Merges what the members have recorded, by default in the last 24 hours. It needs no leader, and names the
+    /// members and times that lack records. See: rqctl runbook after-an-incident
+    Report(Report),
     /// Start a local cluster with sample data, and open a SQL shell on it
     ///
     /// The nodes listen on localhost only, and need no password. They stop when this program exits.

@@ -24,7 +24,7 @@ use rq_admin::{
         history,
         maintenance::{snapshot, transaction},
         members::{leader, node},
-        monitoring::{diag, doctor, health, status, tls},
+        monitoring::{diag, doctor, health, report, status, tls},
         shrink,
     },
 };
@@ -96,6 +96,7 @@ fn activity(command: &Command) -> Option<&'static str> {
         Command::Load(_) => "loading",
         Command::Recover(_) => "recovering",
         Command::Rehearse(_) => "rehearsing",
+        Command::Report(_) => "reading the records",
         Command::Store(_) => "checking the store",
         _ => "waiting for the cluster",
     })
@@ -151,6 +152,7 @@ async fn dispatch(context: &Context, command: Command) -> Result<u8, Failure> {
         Command::Status(args) => status::run(context, &args).await,
         Command::Health(args) => health::run(context, &args).await,
         Command::Doctor(args) => doctor::run(context, &args).await,
+        Command::Report(args) => report::run(context, &args).await,
         Command::Demo(args) => demo::run(context, &args).await,
         Command::Init(args) => init::run(context, args),
         Command::Node(command) => node::run(context, &command).await,

@@ -65,7 +65,7 @@ pub const PAGES: [(&str, &str); 45] = documents! { "man":
 };
 
 /// The name and text of each runbook, emergencies first.
-pub const RUNBOOKS: [(&str, &str); 19] = documents! { "man/runbooks":
+pub const RUNBOOKS: [(&str, &str); 20] = documents! { "man/runbooks":
     "lost-node"
     "lost-quorum"
     "lost-quorum-containers"
@@ -78,6 +78,7 @@ pub const RUNBOOKS: [(&str, &str); 19] = documents! { "man/runbooks":
     "two-clusters"
     "app-down"
     "stuck-mount"
+    "after-an-incident"
     "upgrade"
     "app-upgrade"
     "certificates"

@@ -212,6 +212,10 @@ pub struct OwnFlags {
     /// writes are then deleted. A write that needs over half of the limit cannot be undone
     #[arg(long, value_name = "size", default_value = "1GiB", value_parser = parse_size)]
     pub limit_history_bytes: u64,
+    /// Maximum size of the samples and events for rqctl report, which also take at most 1% of the disk.
+    /// The oldest are then deleted. 0 turns recording off, and deletes them all
+    #[arg(long, value_name = "size", default_value = "32MiB", value_parser = parse_size)]
+    pub limit_recorder_bytes: u64,
     /// Maximum size of the changes buffered on disk while the archive's storage is unavailable. Further
     /// changes are merged into one restore point when it returns
     #[arg(long, value_name = "size", default_value = "1GiB", value_parser = parse_size)]

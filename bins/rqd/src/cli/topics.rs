@@ -185,6 +185,7 @@ pub const TOPICS: &[(&str, &[&str])] = &[
             "limit-log-bytes",
             "limit-changes-bytes",
             "limit-history-bytes",
+            "limit-recorder-bytes",
             "limit-archive-bytes",
             "limit-transfer-rate",
         ],

@@ -75,6 +75,8 @@ pub struct Limits {
     pub changes_bytes: u64,
     /// The maximum size of the history of writes.
     pub history_bytes: u64,
+    /// The maximum size of the recorder's files; 0 turns the recorder off.
+    pub recorder_bytes: u64,
     /// The free space below which writes are rejected; 0 disables the check.
     pub free_space_bytes: u64,
     /// The maximum size of the SQLite WAL.
@@ -150,6 +152,7 @@ impl Limits {
             )),
             transfer_rate: flags.limit_transfer_rate,
             history_bytes: amount(flags.limit_history_bytes).unwrap_or(u64::MAX),
+            recorder_bytes: flags.limit_recorder_bytes,
             changes_bytes: amount(flags.limit_changes_bytes).unwrap_or(u64::MAX),
             free_space_bytes: flags.limit_free_space,
             wal_bytes: amount(flags.limit_wal_bytes),

@@ -137,6 +137,7 @@ commands! {
     Connect "connect" or "open" or "c" ("HOST | PROFILE") ArgumentKind::Profile, "Connect to another cluster";
     ConnInfo "conninfo" ("") ArgumentKind::Nothing, "Show the current connection";
     Status "status" ("[KEY]") ArgumentKind::Nothing, "Show the cluster's status, or one key of the node's status";
+    Report "report" ("[--since TIME] [--at TIME] ...") ArgumentKind::Nothing, "Show the cluster's incidents and their causes; .report --help lists all flags";
     Nodes "nodes" ("[all]") ArgumentKind::Nothing, "List the members of the cluster";
     Leader "leader" ("") ArgumentKind::Nothing, "Show the leader";
     Ready "ready" ("") ArgumentKind::Nothing, "Check whether the cluster is ready";

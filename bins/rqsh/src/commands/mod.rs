@@ -12,6 +12,7 @@ pub(crate) mod import;
 mod param;
 mod passages;
 pub(crate) mod queries;
+mod report;
 mod rqlite;
 mod run;
 mod schema;
@@ -104,6 +105,7 @@ fn handler(id: CommandId) -> Handler {
         CommandId::Tx => run::tx,
         CommandId::Edit => edit::edit,
         CommandId::Batch => batch::batch,
+        CommandId::Report => report::report,
         CommandId::Shrink => shrink::shrink,
         CommandId::Watch => watch::watch,
         CommandId::Query => queries::query,

@@ -160,6 +160,9 @@ pub struct StatementCounts {
     /// The rows that the statements visited in full scans.
     #[serde(default)]
     pub scanned_rows: u64,
+    /// The steps of SQLite's virtual machine that the statements took.
+    #[serde(default)]
+    pub steps: u64,
     /// How often a changed result of the statements aborted a transaction.
     #[serde(default)]
     pub conflicts: u64,

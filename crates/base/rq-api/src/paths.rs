@@ -74,6 +74,12 @@ pub const LICENSES: &str = "/licenses";
 pub const CONSOLE: &str = "/console";
 /// Metrics for Prometheus.
 pub const METRICS: &str = "/metrics";
+/// The counters of the last half hour, in rqlite's format.
+pub const METRICS_SAMPLES: &str = "/metrics/samples";
+/// The descriptions of those counters.
+pub const METRICS_METADATA: &str = "/metrics/metadata";
+/// The recorded samples, events and statements of a period.
+pub const RECORDER: &str = "/recorder";
 /// Counters.
 pub const DEBUG_VARS: &str = "/debug/vars";
 /// Profiles, which this server does not offer here.

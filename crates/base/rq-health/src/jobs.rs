@@ -34,6 +34,8 @@ enum Section {
 const STORE_ADVICE: &str = "check that the store responds on that node's machine: rqctl store check \
     LOCATION --timeout 10s. The node continues automatically";
 
+const RESTORE_TEST: &str = "restore_test";
+
 /// All jobs.
 pub const JOBS: &[Job] = &[
     Job {
@@ -44,7 +46,7 @@ pub const JOBS: &[Job] = &[
         stalled_seconds: |details| details.archive.as_ref()?.stalled_seconds,
     },
     Job {
-        name: "restore_test",
+        name: RESTORE_TEST,
         subject: "the restore test of the archive",
         advice: STORE_ADVICE,
         section: Section::Archive,
@@ -80,6 +82,14 @@ impl Job {
     pub fn stall(&self, details: &Details) -> Option<String> {
         let seconds = (self.stalled_seconds)(details)?;
         Some(format!("{} is stalled: no progress for {seconds} s", self.subject))
+    }
+
+    /// Whether this `/status` reports that the job's last attempt has failed.
+    pub fn is_failing(&self, status: &Status, details: &Details) -> bool {
+        if self.name == RESTORE_TEST {
+            return status.archive.as_ref().is_some_and(|archive| archive.proof.error.is_some());
+        }
+        self.has_error(status, details)
     }
 
     /// Whether an error of the job's store is reported, which says more than a stall.

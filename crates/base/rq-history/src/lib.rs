@@ -10,6 +10,7 @@
 //! The protobuf messages of this crate are stored and sent between nodes, so field numbers are never reused.
 
 pub mod document;
+pub mod frame;
 mod id;
 pub mod row;
 mod schema_event;

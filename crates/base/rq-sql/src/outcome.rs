@@ -203,6 +203,9 @@ pub trait ResultSink {
     /// Receives the number of rows that a statement of the current string has visited in full scans.
     fn add_scanned_rows(&mut self, _rows: u64) {}
 
+    /// Receives the number of VM steps that a statement of the current string has taken.
+    fn add_steps(&mut self, _steps: u64) {}
+
     /// Ends the result of one statement string, which took `elapsed`.
     fn end(&mut self, end: End, elapsed: Duration);
 

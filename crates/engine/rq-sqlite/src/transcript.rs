@@ -202,6 +202,12 @@ impl ResultSink for Digester<'_> {
         }
     }
 
+    fn add_steps(&mut self, steps: u64) {
+        if let Some(sink) = &mut self.sink {
+            sink.add_steps(steps);
+        }
+    }
+
     fn end(&mut self, end: End, elapsed: Duration) {
         if let End::Error(error) = &end {
             use rq_sql::ErrorKind::{Cancelled, ResultTooLarge, Timeout, Value};

@@ -13,7 +13,7 @@
 //!    `delivery` closes a client that does not take its response, when others need that memory.
 //!
 //! `handlers/hrana` passes the bodies of libSQL's remote protocol to `rq-hrana`.
-//! `observe/` serves `/status`, `/metrics` and `/debug/vars`; `console/` holds the web console. To add an endpoint: a
+//! `observe/` serves `/status`, `/metrics` and `/debug/vars`; `recorder/` keeps their past; `console/` holds the web console. To add an endpoint: a
 //! row in `routes`, an arm in `service::dispatch` and in `exchange::timed_out`, a file in `handlers/`, and an
 //! operation in `handlers/openapi.json`. To add a limit: a documented field in `limits`, and a test in
 //! `tests/http/limits.rs`.
@@ -29,12 +29,14 @@ mod handlers;
 mod limits;
 mod observe;
 mod options;
+mod recorder;
 mod server;
 mod slot;
 
 pub use limits::Limits;
 pub use observe::process::{architecture, operating_system};
 pub use options::{Build, Cluster, Options, QueueOptions};
+pub use recorder::RunningRecorder;
 pub use rq_api::status::{FollowedArchive, friendly_bytes};
 pub use server::{BindError, Bound, Server, bind};
 pub use slot::{NodeSlot, ServiceStatus};

@@ -111,14 +111,26 @@ impl NodeSlot {
 
     /// The jobs that are configured, each with the description of its stall, if it has one.
     pub fn jobs(&self) -> Vec<(&'static Job, Option<String>)> {
-        let status = serde_json::json!({
-            "archive": self.archive(),
-            "auto_backups": self.backups().map(|backups| backups.status),
-            "cdc": self.changes().map(|changes| changes.status),
-        });
-        let (details, _) = Details::read(&status);
+        let (details, _) = Details::read(&self.job_sections());
         let configured = JOBS.iter().filter(|job| job.is_configured(&details));
         configured.map(|job| (job, job.stall(&details))).collect()
+    }
+
+    /// The jobs whose last attempt has failed.
+    pub(crate) fn failing_jobs(&self) -> Vec<&'static Job> {
+        let sections = self.job_sections();
+        let (details, _) = Details::read(&sections);
+        let status = status::read(sections);
+        JOBS.iter().filter(|job| job.is_failing(&status, &details)).collect()
+    }
+
+    /// The sections of `/status` that describe the jobs.
+    fn job_sections(&self) -> Value {
+        serde_json::json!({
+            "archive": self.archive.get().map(|show| show()),
+            "auto_backups": self.backups().map(|backups| backups.status),
+            "cdc": self.changes().map(|changes| changes.status),
+        })
     }
 
     /// The node, once it is open.

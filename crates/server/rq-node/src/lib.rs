@@ -46,7 +46,7 @@
 //! | [`state_machine`] | `engine` and `apply` apply entries; `progress` tracks their position; `parking` stops at an entry that cannot be applied; `cdc` and `history` record row changes; `backup` creates backups |
 //! | [`replication`] | `raft` replicates the log; `rpc` finds the leader and carries other requests; `snapshot` sends a database; `stores` opens the data directory |
 //! | [`serving`] | `admission` decides when a request may run; `read`, `write`, `load`; `transaction` has the write lock; `history` searches and undoes writes; `hosting` serves the mounts and directories of applications, and `kind` keeps SQL away from those directories |
-//! | [`control`] | `cluster` manages the members; `probes` requests their state; `leadership` decides who leads; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `cancelling` ends a long write; `maintenance` checkpoints and purges the log |
+//! | [`control`] | `cluster` manages the members; `probes` requests their state; `leadership` decides who leads; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `cancelling` ends a long write; `write_waits` reports what kept writes waiting; `maintenance` checkpoints and purges the log |
 //! | [`api`] | `node` opens, closes, reports status and dispatches requests; `session` is a client's connection |
 //!
 //! # Invariants
@@ -73,6 +73,7 @@ mod testing;
 pub use api::node::Node;
 pub use api::node::peers::{Contact, MemberReport};
 pub use api::node::readiness::Unready;
+pub use api::node::recorder::RecorderDisk;
 pub use api::node::requests::AcceptedRequest;
 pub use api::node::session_host::SessionHost;
 pub use api::session::{AtomicOutcome, Intent, Session, SessionSql, SessionStatement};

@@ -94,6 +94,8 @@ pub(crate) struct Execution<'a> {
     error_code: i32,
     /// The rows that the current statement string has visited in full scans.
     scanned_rows: u64,
+    /// The VM steps of the current string, for the statistics. Budgets count separately.
+    steps_taken: u64,
     /// The counters of the last statement, if it returned rows.
     returning: Option<Outcome>,
     counts: StringCounts,
@@ -142,6 +144,7 @@ impl<'a> Execution<'a> {
             writes_schema: false,
             error_code: 0,
             scanned_rows: 0,
+            steps_taken: 0,
             returning: None,
             counts: StringCounts::default(),
             collector,
@@ -312,6 +315,7 @@ impl<'a> Execution<'a> {
     fn run_string(&mut self, statement: &Statement) -> Result<StatementResult, Stop> {
         self.error_code = 0;
         self.scanned_rows = 0;
+        self.steps_taken = 0;
         let mut arguments = match Arguments::new(&statement.parameters, Origin::Write) {
             Ok(arguments) => arguments,
             Err(error) => return Ok(Err(error)),
@@ -679,6 +683,7 @@ impl<'a> Execution<'a> {
         prepared.reset();
         drop(files);
         self.scanned_rows += prepared.take_scanned_rows();
+        self.steps_taken += prepared.steps();
         let has_changed = self.total_changes() != changes_before;
         self.session.record_written_trees(prepared, facts, has_changed);
         let observations = self.session.end_steps(prepared)?;

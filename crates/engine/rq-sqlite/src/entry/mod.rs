@@ -318,6 +318,8 @@ pub struct TimedOutcome {
     pub elapsed: Duration,
     /// The rows that the statement string visited in full scans here.
     pub scanned_rows: u64,
+    /// The VM steps that the statement string took here.
+    pub steps: u64,
     /// After a failure, the byte offset in the string at which the failed statement begins.
     pub failed_at: usize,
     /// Additional results, present if the statement ran on the writer for a session.
@@ -340,7 +342,7 @@ pub struct Details {
 impl TimedOutcome {
     /// An outcome without details.
     pub fn new(outcome: Outcome, elapsed: Duration) -> Self {
-        Self { outcome, elapsed, scanned_rows: 0, failed_at: 0, details: None }
+        Self { outcome, elapsed, scanned_rows: 0, steps: 0, failed_at: 0, details: None }
     }
 
     /// A failure with SQLite's extended result `code`, or 0 to derive the code from the kind of error.

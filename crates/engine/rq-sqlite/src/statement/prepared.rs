@@ -382,6 +382,11 @@ impl PreparedStatement {
         u64::from(self.status(ffi::SQLITE_STMTSTATUS_VM_STEP, false).cast_unsigned())
     }
 
+    /// How many VM steps were taken since [`steps`](Self::steps) returned `earlier`, modulo 2³².
+    pub(crate) fn steps_since(&self, earlier: u64) -> u64 {
+        self.steps().wrapping_sub(earlier) & u64::from(u32::MAX)
+    }
+
     fn status(&self, counter: c_int, reset: bool) -> c_int {
         // SAFETY: `self` owns the statement, which is finalized only on drop.
         unsafe { ffi::sqlite3_stmt_status(self.raw(), counter, c_int::from(reset)) }

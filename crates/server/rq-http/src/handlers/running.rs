@@ -121,6 +121,7 @@ pub(crate) async fn statements(call: &HttpCall<'_>) -> Reply {
         waiting: counts.waiting,
         rows: counts.rows,
         scanned_rows: counts.scanned_rows,
+        steps: counts.steps,
         total_seconds: counts.total.as_secs_f64(),
         longest_seconds: counts.longest.as_secs_f64(),
     };
@@ -151,6 +152,7 @@ async fn collect_statements(
             sum.waiting = sum.waiting.saturating_add(counts.waiting);
             sum.rows = sum.rows.saturating_add(counts.rows);
             sum.scanned_rows = sum.scanned_rows.saturating_add(counts.scanned_rows);
+            sum.steps = sum.steps.saturating_add(counts.steps);
             sum.total = sum.total.saturating_add(counts.total);
             sum.longest = sum.longest.max(counts.longest);
         };

@@ -39,9 +39,14 @@ const DEBUG_VARS: &[(Metric, &str, &str)] = &[
 
 /// Returns all metrics that have a value, each once.
 pub(crate) fn collect(service: &Service) -> Vec<Family> {
+    collect_with(service, service.slot.get().map(Node::status))
+}
+
+/// Like [`collect`], for a status of the node that the caller has taken.
+pub(crate) fn collect_with(service: &Service, status: Option<Status>) -> Vec<Family> {
     let mut out = Families::default();
     this_process(&mut out, service);
-    let node = service.slot.get().map(|node| (node, node.status()));
+    let node = service.slot.get().zip(status);
     if let Some((node, status)) = &node {
         out.add(catalog::NODE_INFO, &[("member", &status.node_id)], true);
         admission(&mut out, node);

@@ -57,7 +57,7 @@ pub(super) fn details(impairment: &Impairment) -> rq_health::Impairment {
     }
 }
 
-pub(super) fn kind(impairment: &Impairment) -> ImpairmentKind {
+pub(crate) fn kind(impairment: &Impairment) -> ImpairmentKind {
     match impairment {
         Impairment::DiskFull { .. } | Impairment::MajorityFull { .. } => ImpairmentKind::DiskFull,
         Impairment::LogWaitsForSpace => ImpairmentKind::LogWaits,

@@ -5,7 +5,7 @@ pub(crate) mod collect;
 pub(crate) mod debug;
 mod details;
 mod disk;
-mod impairment;
+pub(crate) mod impairment;
 pub(crate) mod latency;
 pub(crate) mod metrics;
 pub(crate) mod process;

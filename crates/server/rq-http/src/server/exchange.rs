@@ -243,6 +243,9 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Licenses
         | Endpoint::OpenApi
         | Endpoint::Metrics
+        | Endpoint::Recorder
+        | Endpoint::Samples
+        | Endpoint::SampleMetadata
         | Endpoint::DebugVars
         | Endpoint::HranaDump
         | Endpoint::HranaProbe

@@ -14,7 +14,7 @@ mod host;
 mod multiplexing;
 mod origin;
 pub(crate) mod outgoing;
-mod relay;
+pub(crate) mod relay;
 pub(crate) mod respond;
 pub(crate) mod routes;
 mod self_wakes;
@@ -55,6 +55,7 @@ use crate::{
     },
     observe::{collect::collect, debug, metrics::Metrics, status, traffic::Traffic},
     options::Options,
+    recorder::{self, RunningRecorder},
     slot::NodeSlot,
 };
 
@@ -156,6 +157,7 @@ impl Bound {
             slot,
             queue,
             hrana: OnceLock::new(),
+            recorder: OnceLock::new(),
             quorum: Arc::default(),
             local_addr,
             started_at,
@@ -230,6 +232,11 @@ impl Server {
     pub fn metrics(&self) -> impl Fn() -> (CounterMaps, Vec<Family>) + Send + Sync + use<> {
         let service = Arc::clone(&self.service);
         move || (debug::counters(&service), collect(&service))
+    }
+
+    /// Starts the recorder of the node in the slot, with files of at most `limit` bytes; 0 turns it off.
+    pub fn start_recorder(&self, limit: u64) -> Option<RunningRecorder> {
+        recorder::start(&self.service, limit)
     }
 
     /// Checks that all is well with the cluster. The members' status is requested with `credentials`.

@@ -96,6 +96,12 @@ pub(crate) enum Endpoint {
     OpenApi,
     /// Metrics for monitoring.
     Metrics,
+    /// The recorded samples, events and statements.
+    Recorder,
+    /// The recent counters, in rqlite's format.
+    Samples,
+    /// The descriptions of those counters.
+    SampleMetadata,
     /// Counters.
     DebugVars,
     /// Go's profiler.
@@ -189,7 +195,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 44] = {
+static ROUTES: [Route; 47] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -265,6 +271,9 @@ static ROUTES: [Route; 44] = {
         row(paths::LICENSES, Exact, E::Licenses, &[P::Status], M::Get, Some(TEXT)),
         row("/openapi.json", Exact, E::OpenApi, &[], M::Get, Some(JSON)),
         row(paths::METRICS, Exact, E::Metrics, &[P::Status], M::GetHead, Some(TEXT)),
+        row(paths::METRICS_SAMPLES, Exact, E::Samples, &[P::Status], M::Get, Some(JSON)),
+        row(paths::METRICS_METADATA, Exact, E::SampleMetadata, &[P::Status], M::Get, Some(JSON)),
+        row(paths::RECORDER, Exact, E::Recorder, &[P::Status], M::Get, Some(JSON)),
         row(paths::DEBUG_VARS, Exact, E::DebugVars, &[P::Status], M::Any, Some(JSON)),
         row(paths::DEBUG_PPROF, Prefix, E::Pprof, &[P::Status], M::Any, None),
     ]

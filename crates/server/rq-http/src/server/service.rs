@@ -45,7 +45,8 @@ use crate::{
         mount, nodes, openapi, optimize,
         queue::Queue,
         quorum::QuorumProbe,
-        ready, recover, remove, request, running, shrink, snapshot, sql, transactions, vote,
+        ready, recorder, recover, remove, request, running, samples, shrink, snapshot, sql,
+        transactions, vote,
     },
     limits::{CONTROL_BODY_BYTES, Limits},
     observe::{debug, metrics::Metrics, scrape, status, traffic::Traffic},
@@ -86,6 +87,8 @@ pub(crate) struct Service {
     pub(crate) queue: Queue,
     /// Serves libSQL's remote protocol, from its first request on.
     pub(crate) hrana: OnceLock<Arc<rq_hrana::Hrana>>,
+    /// Set once the node is open, unless recording is turned off.
+    pub(crate) recorder: OnceLock<Arc<crate::recorder::Recorder>>,
     pub(crate) quorum: Arc<QuorumProbe>,
     pub(crate) local_addr: SocketAddr,
     pub(crate) started_at: Timestamp,
@@ -186,7 +189,11 @@ impl Service {
             Some(Endpoint::Status | Endpoint::Ready | Endpoint::Metrics) => &self.health_requests,
             // The tools need these to find and to cancel the cause of an overload.
             Some(
-                Endpoint::Nodes | Endpoint::Statements | Endpoint::Running | Endpoint::Transactions,
+                Endpoint::Nodes
+                | Endpoint::Statements
+                | Endpoint::Running
+                | Endpoint::Transactions
+                | Endpoint::Recorder,
             ) => &self.health_requests,
             // Every write waits for the confirmations of mounts, and a lost lease stops an application.
             Some(Endpoint::MountCall | Endpoint::MountPages | Endpoint::Directory) => {
@@ -365,9 +372,8 @@ pub(crate) fn refuse_permission(refusal: Refusal) -> Reply {
     }
 }
 
-/// Calls the endpoint. Those in the hot path run in place; the others are boxed to keep the future of each request
-/// small.
-async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
+/// Refuses a request that this node cannot serve because of an archive: one that it follows, or lacks.
+fn archive_refusal(endpoint: Endpoint, call: &HttpCall<'_>) -> Option<Reply> {
     if let Endpoint::Execute
     | Endpoint::Changes
     | Endpoint::Load
@@ -376,9 +382,15 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
     | Endpoint::Boot = endpoint
         && let Some(Err(error)) = call.service.slot.get().map(Node::check_own_database)
     {
-        return error::text_reply(&call, &error, "");
+        return Some(error::text_reply(call, &error, ""));
     }
-    if let Some(refusal) = archived::refusal(endpoint, &call) {
+    archived::refusal(endpoint, call)
+}
+
+/// Calls the endpoint. Those in the hot path run in place; the others are boxed to keep the future of each request
+/// small.
+async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
+    if let Some(refusal) = archive_refusal(endpoint, &call) {
         return refusal;
     }
     match endpoint {
@@ -416,6 +428,9 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Licenses => licenses::licenses(),
         Endpoint::OpenApi => openapi::description(&call),
         Endpoint::Metrics => scrape::metrics(&call),
+        Endpoint::Recorder => Box::pin(recorder::recorder(&call)).await,
+        Endpoint::Samples => Box::pin(samples::samples(&call)).await,
+        Endpoint::SampleMetadata => samples::metadata(&call),
         Endpoint::DebugVars => debug::vars(&call),
         Endpoint::Pprof => debug::pprof(),
         Endpoint::Hrana(form) => Box::pin(hrana::run(&mut call, form)).await,

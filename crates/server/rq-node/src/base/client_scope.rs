@@ -118,6 +118,11 @@ impl ClientScope {
         SCOPE.scope(self.clone(), work)
     }
 
+    /// Attributes `work` to this scope, on a thread that runs no task.
+    pub(crate) fn run_blocking<T>(self, work: impl FnOnce() -> T) -> T {
+        SCOPE.sync_scope(self, work)
+    }
+
     /// The client, if there is one.
     pub fn origin(&self) -> Option<&Origin> {
         self.0.as_ref().map(|attribution| &attribution.origin)

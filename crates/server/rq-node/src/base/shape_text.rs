@@ -97,6 +97,9 @@ pub(crate) fn without_values(sql: &str, is_in_schema: impl Fn(&str) -> bool) -> 
         } else {
             shape.push('?');
         }
+        if token.kind == TokenKind::CloseParenthesis && clause == Clause::Row {
+            drop_repeated_row(&mut shape);
+        }
         clause = match token.kind {
             TokenKind::OpenParenthesis => {
                 outer_clauses.push(clause);
@@ -190,6 +193,21 @@ fn is_any(token: Option<&Token<'_>>, texts: &[&str]) -> bool {
     token.is_some_and(|token| texts.iter().any(|text| token.text.eq_ignore_ascii_case(text)))
 }
 
+/// Removes the last row after `VALUES` if the two rows before it are the same. So inserts of many
+/// rows have one shape, which differs from that of the much cheaper insert of one row.
+fn drop_repeated_row(shape: &mut String) {
+    let Some(start) = shape.rfind('(') else { return };
+    let (earlier, row) = shape.split_at(start);
+    let without_comma =
+        |text: &'_ str| text.trim_end().strip_suffix(',').map(|it| it.trim_end().len());
+
+    let Some(second_end) = without_comma(earlier) else { return };
+    let first_end = earlier[..second_end].strip_suffix(row).and_then(without_comma);
+    if first_end.is_some_and(|end| earlier[..end].ends_with(row)) {
+        shape.truncate(second_end);
+    }
+}
+
 /// Appends a placeholder, unless it follows another in a list.
 fn push_list_value(shape: &mut String) {
     let before = shape.trim_end().strip_suffix(',').map(str::trim_end);
@@ -216,6 +234,7 @@ mod tests {
                 "INSERT INTO t VALUES (1, 'a', x'00'), (2, NULL, :b)",
                 "INSERT INTO t VALUES (?), (?, NULL, ?)",
             ),
+            ("INSERT INTO t VALUES (1, 2), (3, 4),(5, 6), (7, 8)", "INSERT INTO t VALUES (?), (?)"),
             ("SELECT 1 WHERE a IN (1,2 , 3)", "SELECT ? WHERE a IN (?)"),
             (r#"INSERT INTO "t" VALUES ("Ada", "x")"#, r#"INSERT INTO "t" VALUES (?)"#),
             (r#"SELECT "a" FROM t WHERE b = "x""#, r#"SELECT "a" FROM t WHERE b = ?"#),

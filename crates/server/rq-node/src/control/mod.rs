@@ -10,6 +10,7 @@ pub(crate) mod maintenance;
 pub(crate) mod probes;
 pub(crate) mod skipping;
 pub(crate) mod upgrading;
+pub(crate) mod write_waits;
 
 use std::sync::Arc;
 

@@ -37,4 +37,6 @@ pub enum StatementOrder {
     Rows,
     /// Rows visited by full scans
     Scanned,
+    /// Steps of SQLite's virtual machine
+    Steps,
 }

@@ -141,7 +141,7 @@ fn column_value(text: &str) -> Result<(String, String), &'static str> {
 }
 
 /// Parses what `--at` accepts as a time, and the local times that `history` prints.
-fn time(text: &str) -> Result<Timestamp, &'static str> {
+pub(super) fn time(text: &str) -> Result<Timestamp, &'static str> {
     if text == "now" {
         return Ok(Timestamp::now());
     }
@@ -161,7 +161,7 @@ fn time(text: &str) -> Result<Timestamp, &'static str> {
 }
 
 /// Includes all of a whole second, because `history` prints no fractions.
-fn end_time(text: &str) -> Result<Timestamp, &'static str> {
+pub(super) fn end_time(text: &str) -> Result<Timestamp, &'static str> {
     let time = time(text)?;
     Ok(if time.subsec_nanosecond() == 0 {
         Timestamp::new(time.as_second(), 999_999_999).unwrap_or(time)

@@ -6,6 +6,7 @@ mod cluster;
 mod comparison;
 mod doctor;
 mod history;
+mod report;
 mod shrink;
 
 pub use self::{
@@ -15,5 +16,6 @@ pub use self::{
     comparison::{Diff, Rehearse},
     doctor::Doctor,
     history::{History, HistoryCommand, HistoryList, Undo, WriteFilters},
+    report::Report,
     shrink::Shrink,
 };

@@ -90,7 +90,14 @@ impl Execution<'_> {
             last_insert_id,
             counters: self.session.counters(),
         });
-        TimedOutcome { outcome, elapsed, scanned_rows: self.scanned_rows, failed_at, details }
+        TimedOutcome {
+            outcome,
+            elapsed,
+            scanned_rows: self.scanned_rows,
+            steps: self.steps_taken,
+            failed_at,
+            details,
+        }
     }
 
     /// The result of a statement that reports nothing.

@@ -134,6 +134,7 @@ impl Reader {
                     return Err(error);
                 }
             };
+            let earlier_steps = compiled.statement.as_ref().map_or(0, PreparedStatement::steps);
             let wanted: Option<&mut dyn ResultSink> =
                 if next.is_none() { Some(&mut *sink) } else { None };
             let end = match &mut compiled.statement {
@@ -148,9 +149,10 @@ impl Reader {
                 }
                 None => Ok(End::Empty),
             };
-            sink.add_scanned_rows(
-                compiled.statement.as_mut().map_or(0, PreparedStatement::take_scanned_rows),
-            );
+            if let Some(prepared) = &mut compiled.statement {
+                sink.add_scanned_rows(prepared.take_scanned_rows());
+                sink.add_steps(prepared.steps_since(earlier_steps));
+            }
             self.statements.put(compiled);
             if next.is_none() || end.is_err() {
                 if let Some(next) = next {

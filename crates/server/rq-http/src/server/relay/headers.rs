@@ -4,7 +4,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, header::CONNECTION};
 
 /// Encodes all headers except the one that concerns only a connection.
-pub(super) fn encode(headers: &HeaderMap) -> Bytes {
+pub(crate) fn encode(headers: &HeaderMap) -> Bytes {
     let relayed = headers.iter().filter(|(name, _)| **name != CONNECTION);
     let parts =
         relayed.flat_map(|(name, value)| [name.as_str().as_bytes(), b":", value.as_bytes(), b"\n"]);

@@ -7,7 +7,7 @@
 //! The node ID is in the path because older versions must refuse the request. They would ignore a header, and run the
 //! request themselves.
 
-mod headers;
+pub(crate) mod headers;
 pub(super) mod member;
 
 use std::io::{self, Write as _};

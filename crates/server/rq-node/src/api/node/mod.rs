@@ -14,6 +14,7 @@ mod members;
 mod opening;
 pub(crate) mod peers;
 pub(crate) mod readiness;
+pub(crate) mod recorder;
 mod relay;
 mod repairs;
 mod report;

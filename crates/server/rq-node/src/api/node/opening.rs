@@ -43,7 +43,7 @@ use crate::{
         },
         damage,
         maintenance::periodic,
-        probes, skipping,
+        probes, skipping, write_waits,
     },
     replication::{
         ReplicationLayer,
@@ -112,6 +112,7 @@ impl Node {
         // The signs of corruption are those of the whole process, which a simulation shares.
         if environment.execution == Execution::Threads {
             tokio::spawn(damage::watch(Arc::downgrade(&inner.state), signs_at_start));
+            tokio::spawn(write_waits::watch(Arc::downgrade(&inner.serving)));
         }
         environment.network.listen(Some(Arc::new(Service::new(&inner, raft_handler, receiver))));
         Ok(Self { inner })

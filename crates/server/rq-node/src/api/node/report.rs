@@ -82,6 +82,16 @@ impl Node {
     /// The node's status. Never waits for a write or for another node.
     pub fn status(&self) -> Status {
         let inner = self.inner();
+        Status {
+            database: inner.database_status(),
+            disk_users: inner.state.disk_users(&inner.base.options.directory),
+            ..self.status_without_sql()
+        }
+    }
+
+    /// Like [`Self::status`], without the parts that need a query: most of `database`, and `disk_users`.
+    pub fn status_without_sql(&self) -> Status {
+        let inner = self.inner();
         let view = inner.replication.consensus.view();
         let own = view.members.iter().find(|member| member.id == inner.base.identity.name);
         Status {
@@ -93,11 +103,11 @@ impl Node {
             impairments: inner.impairments(),
             transfers: inner.transfer_status(),
             raft: inner.raft_status(&view),
-            database: inner.database_status(),
+            database: inner.database_files(),
             directory: inner.base.options.directory.clone(),
             free_bytes: inner.state.space.gauge.free_bytes(),
             apply_state: inner.replication.apply_state(&inner.state.health),
-            disk_users: inner.state.disk_users(&inner.base.options.directory),
+            disk_users: Vec::new(),
             temporary_bytes: inner.state.space.temporary_bytes(),
             lagging_voters: inner.control.probes.lagging_voters(),
             followers: inner.follower_status(),
@@ -148,7 +158,7 @@ impl Inner {
     }
 
     /// The node's current impairments.
-    fn impairments(&self) -> Vec<Impairment> {
+    pub(super) fn impairments(&self) -> Vec<Impairment> {
         let mut impairments = self.state.health.impairments();
         for impairment in &mut impairments {
             if let Impairment::SlowEntry { client, .. } = impairment {
@@ -245,11 +255,11 @@ impl Inner {
         }
     }
 
-    fn database_status(&self) -> DatabaseStatus {
+    /// The part of the database's status that needs no query.
+    fn database_files(&self) -> DatabaseStatus {
         let path = self.base.options.directory.join("db.sqlite");
         let file = std::fs::metadata(&path).ok();
         let readers = self.state.engine.readers.status();
-        let pages = self.page_statistics();
         DatabaseStatus {
             file_bytes: file.as_ref().map_or(0, std::fs::Metadata::len),
             modified_at_ms: file
@@ -258,6 +268,18 @@ impl Inner {
             path,
             wal_bytes: self.state.engine.wal_file_bytes(),
             sqlite_version: rq_sqlite::sqlite_version().to_owned(),
+            readers_open: readers.open as u64,
+            readers_busy: readers.busy as u64,
+            readers_max: self.base.options.readers_max.map_or(0, |max| max as u64),
+            foreign_keys: self.base.options.foreign_keys,
+            ..DatabaseStatus::default()
+        }
+    }
+
+    fn database_status(&self) -> DatabaseStatus {
+        let files = self.database_files();
+        let pages = self.page_statistics();
+        DatabaseStatus {
             compile_options: pages.compile_options,
             unlisted_calls: self.unlisted_calls(),
             reader_settings: pages.settings,
@@ -266,10 +288,7 @@ impl Inner {
             freelist_count: pages.freelist_count,
             max_page_count: pages.max_page_count,
             cache_pages: pages.cache_pages,
-            readers_open: readers.open as u64,
-            readers_busy: readers.busy as u64,
-            readers_max: self.base.options.readers_max.map_or(0, |max| max as u64),
-            foreign_keys: self.base.options.foreign_keys,
+            ..files
         }
     }
 

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use crate::base::observe::histogram::Histogram;
+use crate::base::observe::{events::Events, histogram::Histogram};
 
 /// A number that only grows, or holds the last observation.
 #[derive(Debug, Default)]
@@ -88,6 +88,8 @@ counters! {
         pub(crate) write_times: WriteTimes,
         /// The counters of interactive transactions.
         pub(crate) transactions: TransactionCounters,
+        /// The events for the recorder.
+        pub(crate) events: Events,
     }
     /// Comparisons of the database with those of the voters.
     checks = "store" "num_checks";

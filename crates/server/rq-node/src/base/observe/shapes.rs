@@ -10,15 +10,19 @@ use std::{
     time::Duration,
 };
 
+use rq_recorder::{Event, Names, ShapeTotals, Usage};
 use rq_sql::{
     Column, End, ErrorKind, ResultSink, SinkError, SqlError, Statement, ValueRef,
-    batch::would_help, messages::LoggedError, split::statements,
+    batch::would_help,
+    messages::LoggedError,
+    split::{has_several, statements},
 };
 use rq_sqlite::Readers;
 use rq_sync::lock;
 
 use super::{
     cost::{Demand, RecentCost, ShapeCost},
+    events::{Events, RECORDED_DELAY, whole_milliseconds},
     slow_log::{LoggableTexts, SlowLog},
 };
 use crate::base::{environment::FixedCosts, shape_text::without_values};
@@ -47,6 +51,8 @@ pub(crate) struct Shapes {
     pub(crate) slow: SlowLog,
     /// What the first statement of a shape has recently cost.
     new_shape_cost: RecentCost,
+    /// Reports slow statements, in the scope of their clients.
+    pub(crate) events: Events,
 }
 
 #[derive(Debug, Default)]
@@ -67,8 +73,11 @@ pub(crate) struct Shape {
     conflicts: AtomicU64,
     rows: AtomicU64,
     scanned_rows: AtomicU64,
+    steps: AtomicU64,
     total_ns: AtomicU64,
     longest_ns: AtomicU64,
+    /// Whether SQLite has compiled all of the text. Other text may hide values among its names.
+    has_compiled: AtomicBool,
     /// Whether the shape was removed from the index, possibly while its statement was running.
     is_evicted: AtomicBool,
     /// Whether such a statement was once too long for an async worker, in an interactive transaction.
@@ -93,6 +102,9 @@ pub struct StatementCounts {
     /// The rows that the statements visited in full scans.
     #[serde(default)]
     pub scanned_rows: u64,
+    /// The VM steps that the statements took.
+    #[serde(default)]
+    pub steps: u64,
     /// The statements' total execution time.
     pub total: Duration,
     /// The longest execution time of a statement of this shape.
@@ -107,6 +119,7 @@ pub struct StatementCounts {
 pub(crate) struct Run {
     pub(crate) rows: u64,
     pub(crate) scanned_rows: u64,
+    pub(crate) steps: u64,
     pub(crate) error: Option<SqlError>,
     pub(crate) elapsed: Duration,
     /// The statement with its values, if the slow query log may show them.
@@ -117,6 +130,11 @@ impl Shape {
     fn new(sql: String, fixed_costs: Option<FixedCosts>) -> Arc<Self> {
         let cost = ShapeCost::new(fixed_costs.map(|cost_of| cost_of(&sql)));
         Arc::new(Self { sql, cost, ..Self::default() })
+    }
+
+    /// The text, if the recorder may store it.
+    pub(crate) fn recordable_text(&self) -> Option<String> {
+        self.has_compiled.load(Ordering::Relaxed).then(|| self.sql.clone())
     }
 
     /// Calls [`explain_step_limit`] for the error of a statement of this shape.
@@ -145,7 +163,7 @@ impl Shapes {
     pub(crate) fn new(slow: SlowLog, fixed_costs: Option<FixedCosts>, readers: Readers) -> Self {
         let known =
             Mutex::new(ShapeIndex { fixed_costs, readers: Some(readers), ..ShapeIndex::default() });
-        Self { known, slow, new_shape_cost: RecentCost::default() }
+        Self { known, slow, ..Self::default() }
     }
 
     /// Finds the shapes of statements.
@@ -189,7 +207,7 @@ impl Shapes {
     }
 
     fn add_to_statistics(&self, shape: &Shape, run: Run) {
-        let Run { rows, scanned_rows, error, elapsed, text } = run;
+        let Run { rows, scanned_rows, steps, error, elapsed, text } = run;
         let mut successor = None;
         if shape.is_evicted.load(Ordering::Relaxed) {
             successor = Some(lock(&self.known).list_shape(&shape.sql));
@@ -202,6 +220,16 @@ impl Shapes {
         shape.scanned_rows.fetch_add(scanned_rows, Ordering::Relaxed);
         shape.total_ns.fetch_add(nanoseconds, Ordering::Relaxed);
         shape.longest_ns.fetch_max(nanoseconds, Ordering::Relaxed);
+        shape.steps.fetch_add(steps, Ordering::Relaxed);
+        if error.is_none() || (steps > 0 && !has_several(&shape.sql)) {
+            shape.has_compiled.store(true, Ordering::Relaxed);
+        }
+
+        if elapsed > RECORDED_DELAY {
+            let names = Names { statement: shape.recordable_text(), ..Names::default() };
+            self.events
+                .emit(Event::SlowStatement { duration_ms: whole_milliseconds(elapsed) }, names);
+        }
         if let Some(error) = error {
             tracing::debug!(
                 component = "db",
@@ -222,24 +250,43 @@ impl Shapes {
 
     /// The statistics of all shapes, by descending total time.
     pub(crate) fn list(&self) -> Vec<StatementCounts> {
-        let known = lock(&self.known);
         let get = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        let counts = known.by_shape.values().map(|shape| StatementCounts {
+        let counts = self.all().into_iter().map(|shape| StatementCounts {
             sql: shape.sql.clone(),
             runs: get(&shape.runs),
             errors: get(&shape.errors),
             conflicts: get(&shape.conflicts),
             rows: get(&shape.rows),
             scanned_rows: get(&shape.scanned_rows),
+            steps: get(&shape.steps),
             total: Duration::from_nanos(get(&shape.total_ns)),
             longest: Duration::from_nanos(get(&shape.longest_ns)),
             waiting: get(&shape.cost.waiting),
         });
         let mut counts: Vec<_> =
             counts.filter(|counts| counts.runs + counts.conflicts + counts.waiting > 0).collect();
-        drop(known);
         counts.sort_by(|a, b| b.total.cmp(&a.total).then_with(|| a.sql.cmp(&b.sql)));
         counts
+    }
+
+    /// Passes the totals of all shapes to `record`, without copying their texts.
+    pub(crate) fn with_totals(&self, record: impl FnOnce(&[ShapeTotals<'_>])) {
+        let shapes = self.all();
+        let totals = shapes.iter().map(|shape| ShapeTotals {
+            sql: &shape.sql,
+            has_compiled: shape.has_compiled.load(Ordering::Relaxed),
+            usage: Usage {
+                runs: shape.runs.load(Ordering::Relaxed),
+                time_us: shape.total_ns.load(Ordering::Relaxed) / 1000,
+                steps: shape.steps.load(Ordering::Relaxed),
+            },
+        });
+        record(&totals.collect::<Vec<_>>());
+    }
+
+    /// Copies only the pointers, because every request takes this lock.
+    fn all(&self) -> Vec<Arc<Shape>> {
+        lock(&self.known).by_shape.values().cloned().collect()
     }
 
     /// Resets the statistics.
@@ -374,6 +421,10 @@ impl ResultSink for CountingSink<'_> {
         self.current.scanned_rows += rows;
     }
 
+    fn add_steps(&mut self, steps: u64) {
+        self.current.steps += steps;
+    }
+
     fn end(&mut self, end: End, elapsed: Duration) {
         if let End::Error(error) = &end {
             self.current.error = Some(error.clone());
@@ -403,6 +454,7 @@ mod tests {
                 Run {
                     rows: 2,
                     scanned_rows: 0,
+                    steps: 0,
                     error: (time == 7).then(|| {
                         SqlError::new(ErrorKind::Sql, String::new(), rq_sql::Origin::Read)
                     }),

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use rq_recorder::{Event, Names};
 use rq_sync::lock;
 
 use crate::{
@@ -46,6 +47,8 @@ pub(crate) async fn observe(membership: Weak<Membership>) {
 struct ObservedState {
     state: Option<LeaderState>,
     leader: Option<Member>,
+    /// The term and the node ID of the last leader that was known.
+    elected: Option<(u64, String)>,
     /// The members' addresses, by Raft id.
     addresses: BTreeMap<u64, String>,
 }
@@ -60,6 +63,9 @@ impl ObservedState {
         membership.record_leadership(&state);
         self.record_address_changes(membership);
         let leader = membership.replication.consensus.leader();
+        if let Some(leader) = &leader {
+            self.record_election(membership, &state, &leader.id);
+        }
         if leader != self.leader {
             membership.base.metrics.leader_changes.add(1);
             log_leader(membership, leader.as_ref());
@@ -68,6 +74,18 @@ impl ObservedState {
                 let membership = Arc::clone(membership);
                 tokio::spawn(async move { membership.refresh_addresses().await });
             }
+        }
+    }
+
+    /// Records the leader of a term once, however often this node loses contact with it.
+    fn record_election(&mut self, membership: &Membership, state: &LeaderState, leader: &str) {
+        // The leader was read after the state, and may be that of a later term.
+        let term = state.term;
+        let is_new = self.elected.as_ref().is_none_or(|(known, _)| *known < term);
+        if is_new && membership.replication.consensus.term() == term {
+            let previous = self.elected.replace((term, leader.to_owned()));
+            let event = Event::Leader { term, leader: leader.to_owned(), previous };
+            membership.base.metrics.events.emit(event, Names::default());
         }
     }
 

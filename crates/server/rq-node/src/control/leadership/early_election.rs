@@ -18,6 +18,7 @@
 use std::{sync::Weak, time::Duration};
 
 use futures_util::future::{join, join_all};
+use rq_recorder::Cause;
 
 use super::{Leadership, Obstacle, succession::Voter};
 use crate::replication::rpc::message::Metadata;
@@ -44,6 +45,7 @@ pub(super) async fn watch(leadership: Weak<Leadership>) {
                 has_exited = has_exited || node.leader_has_exited().await;
                 if has_exited && node.is_best_candidate(term).await {
                     tracing::info!(component = "store", "the leader is gone; starting an election");
+                    node.base.metrics.events.succession(term, Cause::LeaderExited);
                     node.replication.consensus.elect_early(term).await;
                 }
                 POLL_INTERVAL

@@ -6,11 +6,14 @@
 
 use std::sync::Weak;
 
+use rq_recorder::Cause;
+
 use super::Leadership;
 
 /// Starts a regular election whenever the leader is lost. Runs until the node stops.
 pub(super) async fn watch(leadership: Weak<Leadership>) {
     let mut is_due = false;
+    let mut challenged_term = None;
     loop {
         let Some(node) = leadership.upgrade() else { return };
         if node.state.health.is_stopping() || node.replication.consensus.has_ended() {
@@ -25,7 +28,12 @@ pub(super) async fn watch(leadership: Weak<Leadership>) {
             Some(since_contact) if since_contact < timeouts.lease * 2 => {
                 // A drained node waits for openraft's timer, so that any other voter is elected first.
                 if std::mem::replace(&mut is_due, true) && !node.is_drained() {
-                    node.replication.consensus.challenge_leader().await;
+                    let term = node.replication.consensus.term();
+                    if node.replication.consensus.challenge_leader().await
+                        && challenged_term.replace(term) != Some(term)
+                    {
+                        node.base.metrics.events.succession(term, Cause::LeaderSilent);
+                    }
                 }
                 node.base.environment.random_below(
                     timeouts.election_jitter + node.replication.consensus.round_trips(3),

@@ -13,10 +13,14 @@ use std::{
 };
 
 use futures_util::{FutureExt as _, future::BoxFuture};
+use rq_recorder::Cause;
 use tokio::time::Instant;
 
 use super::Leadership;
-use crate::replication::raft::links::{Links, Target};
+use crate::{
+    base::observe::events::Events,
+    replication::raft::links::{Links, Target},
+};
 
 /// How often the membership and the members' reports are checked. A link that changes is noticed
 /// immediately.
@@ -44,6 +48,7 @@ pub(super) async fn watch(leadership: Weak<Leadership>) {
         }
         let links = Arc::clone(&consensus.links);
         let election_timeout = node.base.options.timing.election_timeout;
+        let metrics = Arc::clone(&node.base.metrics);
         drop(node);
 
         // Probe the links that are needed now. Dropping a probe forgets the state of its link.
@@ -54,7 +59,7 @@ pub(super) async fn watch(leadership: Weak<Leadership>) {
             probes.entry(target.clone()).or_insert_with(probe);
         }
 
-        update_silence(&links, &mut silences, election_timeout);
+        update_silence(&links, &mut silences, election_timeout, &metrics.events);
 
         let probing = poll_fn(|context| {
             probes.retain(|_, probe| probe.poll_unpin(context).is_pending());
@@ -70,7 +75,12 @@ pub(super) async fn watch(leadership: Weak<Leadership>) {
 }
 
 /// Starts a silence if one is due, or ends it if this leader has a majority again.
-fn update_silence(links: &Links, silences: &mut Option<Silences>, election_timeout: Duration) {
+fn update_silence(
+    links: &Links,
+    silences: &mut Option<Silences>,
+    election_timeout: Duration,
+    events: &Events,
+) {
     let Some(term) = links.leading_term() else { return };
     let now = Instant::now();
     silences.take_if(|silences| silences.term != term);
@@ -88,6 +98,7 @@ fn update_silence(links: &Links, silences: &mut Option<Silences>, election_timeo
              for {:?}, so that another voter can be elected",
             until - now
         );
+        events.succession(term, Cause::CutOff);
         links.set_silence(Some((term, until)));
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rq_health::links::Traffic;
+use rq_recorder::Cause;
 use tokio::time::Instant;
 
 use super::{
@@ -30,6 +31,15 @@ impl Leadership {
     /// Nothing was done if this node is not the leader, or no other node can take over. [`Error::OutcomeUnknown`] if no
     /// node took over in time, or a node other than the target did; this node has stepped down by then.
     pub(crate) async fn step_down_here(&self, target: Option<&str>) -> Result<(), Error> {
+        self.step_down_because(Cause::Requested, target).await
+    }
+
+    /// Like [`Self::step_down_here`], and records the cause.
+    pub(super) async fn step_down_because(
+        &self,
+        cause: Cause,
+        target: Option<&str>,
+    ) -> Result<(), Error> {
         // The outcome of a membership change that the transfer interrupts would be unknown.
         let _between_changes =
             tokio::time::timeout(CHANGE_GRACE, self.membership.joins.lock()).await;
@@ -49,6 +59,7 @@ impl Leadership {
         let term = self.replication.consensus.view().term;
         let deadline = Instant::now() + TRANSFER_TIMEOUT;
         let mut changes = self.replication.consensus.changes();
+        self.base.metrics.events.succession(term, cause);
         self.replication.consensus.transfer(to.raft_id).await?;
         loop {
             let view = self.replication.consensus.view();

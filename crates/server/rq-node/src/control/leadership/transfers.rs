@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use rq_recorder::Cause;
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout},
@@ -129,7 +130,7 @@ impl VoluntaryTransfers {
             && Some(Instant::now()) >= self.next_drain_attempt
             && let Some(successor) = succession::after_drain(&node.survey_voters().await)
         {
-            node.volunteer_transfer(successor, "this node is drained").await;
+            node.volunteer_transfer(successor, Cause::Drained, "this node is drained").await;
             self.next_drain_attempt = Some(Instant::now() + DRAIN_PAUSE);
         }
     }
@@ -150,7 +151,7 @@ impl VoluntaryTransfers {
             && successor.process.is_some_and(|it| self.probation.admit(it, Instant::now()))
         {
             let reason = format!("its priority is {}, this node's is {own}", successor.priority);
-            node.volunteer_transfer(successor, &reason).await;
+            node.volunteer_transfer(successor, Cause::Priority, &reason).await;
         }
     }
 }
@@ -173,6 +174,23 @@ impl Leadership {
         Some((obstacle.or(hosting)?, successors))
     }
 
+    /// The recorded cause of a forced transfer; `None` for the obstacles that force none.
+    fn cause_of(&self, obstacle: Obstacle) -> Option<Cause> {
+        match obstacle {
+            Obstacle::LowOnHostingSpace => Some(Cause::LowOnHostingSpace),
+            Obstacle::LowOnSpace => Some(Cause::LowOnSpace),
+            Obstacle::OtherSqlite => Some(Cause::OtherSqlite),
+            Obstacle::Diverged => Some(Cause::Diverged),
+            Obstacle::Unwritable if self.state.health.is_unwritable() => Some(Cause::Unwritable),
+            Obstacle::Unwritable => Some(Cause::DiskStalled),
+            Obstacle::NoReport
+            | Obstacle::MissingEntries
+            | Obstacle::CutOff
+            | Obstacle::Stopped
+            | Obstacle::Unreachable => None,
+        }
+    }
+
     async fn force_transfer(&self, obstacle: Obstacle, successor: &Voter) {
         tracing::warn!(
             component = "store",
@@ -181,6 +199,9 @@ impl Leadership {
         );
         let consensus = &self.replication.consensus;
         let term = consensus.term();
+        if let Some(cause) = self.cause_of(obstacle) {
+            self.base.metrics.events.succession(term, cause);
+        }
         match consensus.transfer(successor.raft_id).await {
             // With any other obstacle, the entries that were proposed may still complete.
             Ok(()) if matches!(obstacle, Obstacle::Diverged | Obstacle::Unwritable) => {
@@ -193,10 +214,10 @@ impl Leadership {
         }
     }
 
-    async fn volunteer_transfer(&self, successor: &Voter, reason: &str) {
+    async fn volunteer_transfer(&self, successor: &Voter, cause: Cause, reason: &str) {
         let name = &successor.name;
         tracing::info!(component = "store", "transferring leadership to node {name}: {reason}");
-        if let Err(error) = self.step_down_here(Some(name)).await {
+        if let Err(error) = self.step_down_because(cause, Some(name)).await {
             tracing::warn!(component = "store", "the leadership transfer failed: {error}");
         }
     }

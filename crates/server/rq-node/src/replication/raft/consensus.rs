@@ -237,16 +237,18 @@ impl Consensus {
     }
 
     /// Starts a pre-vote if this node is a voter that still follows another leader. openraft ignores the request while
-    /// that leader's lease is valid.
-    pub(crate) async fn challenge_leader(&self) {
+    /// that leader's lease is valid. Returns whether a pre-vote was requested.
+    pub(crate) async fn challenge_leader(&self) -> bool {
         let follows = {
             let metrics = self.metrics.borrow_watched();
             metrics.state.is_follower() && metrics.current_leader.is_some()
         };
-        if follows && self.elections_enabled.load(Ordering::Relaxed) {
+        let is_challenger = follows && self.elections_enabled.load(Ordering::Relaxed);
+        if is_challenger {
             // This fails only if Raft has stopped, which is reported elsewhere.
             drop(self.raft.trigger().elect(true).await);
         }
+        is_challenger
     }
 
     /// How long the leader must have been silent before an early election. It is at least the leader's window in

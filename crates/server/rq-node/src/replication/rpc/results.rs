@@ -212,6 +212,7 @@ impl TryFrom<OutcomeMessage> for TimedOutcome {
             outcome,
             elapsed: Duration::from_nanos(message.elapsed_ns),
             scanned_rows: 0,
+            steps: 0,
             failed_at: usize::try_from(message.failed_at).unwrap_or_default(),
             details: message.details.map(|details| (*details).into()),
         })

@@ -41,6 +41,11 @@ impl UnsettledWrites {
         UnsettledWrite { all: Arc::clone(self), number }
     }
 
+    /// The number of unsettled writes.
+    pub(crate) fn count(&self) -> usize {
+        lock(&self.0).writes.len()
+    }
+
     /// Returns a signal for the moment when all writes so far are settled; `None` if they are now.
     pub(crate) fn watch(&self) -> Option<oneshot::Receiver<()>> {
         let mut state = lock(&self.0);

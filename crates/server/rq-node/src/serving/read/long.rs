@@ -57,11 +57,12 @@ impl LongRead {
         let demand = (!self.is_remote).then(|| self.shapes.demand(&self.read.statements));
         let admission = Arc::clone(&self.admission);
         let deadline = self.deadline;
+        let scope = crate::ClientScope::current();
         let begin = move || {
             let listing = self.running.add(&self.read, &self.cancel);
             move || {
                 let _listing = listing;
-                work(&self)
+                scope.run_blocking(|| work(&self))
             }
         };
         admission.read(demand, deadline, begin).await

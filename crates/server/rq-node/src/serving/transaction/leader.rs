@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rq_recorder::Ending;
 use rq_security::{Access, Credentials};
 use rq_sql::{ErrorKind, Outcome, Rights};
 use rq_sqlite::{
@@ -158,6 +159,9 @@ impl Transactions {
         }
         // The first directory may have been created while this call waited for the lock.
         self.writes.kind.check_accepts_sql().inspect_err(|_| self.lock.release(id))?;
+        if let Some(shape) = shape {
+            self.lock.add_statement(id, shape);
+        }
         let interrupter = self.writer_use.begin(id, user, shape.cloned());
         let reply = self.run(call, rights, shape.map(Arc::as_ref), interrupter).await;
         let keeps_lock = match &reply {
@@ -437,7 +441,7 @@ impl Transactions {
         );
         match entry.outcome.error {
             None => {
-                self.lock.release(id);
+                self.lock.release_as(id, Ending::Committed);
                 self.writes.hosting.wait_until_visible(entry.index).await;
                 Ok(Reply::Committed(None))
             }

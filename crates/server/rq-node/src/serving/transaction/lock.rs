@@ -18,15 +18,20 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
+use rq_recorder::{Blocker, Ending};
 use rq_sync::lock;
 use tokio::{
     sync::{OwnedRwLockWriteGuard, RwLock},
     time::Instant,
 };
 
+use super::lock_usage::LockUsage;
 use crate::{
     Error,
-    base::{observe::metrics::Metrics, options::TransactionLimits},
+    base::{
+        observe::{metrics::Metrics, shapes::Shape},
+        options::TransactionLimits,
+    },
     serving::{
         admission::{
             Admission, GateStatus, OVERLOAD_WAIT,
@@ -123,10 +128,13 @@ struct Holder {
     calls: usize,
     /// When the holder's last call ended.
     idle_since: Instant,
+    /// When the holder's last call began.
+    busy_since: Instant,
     /// When the holder first kept another write waiting. That write may have timed out and come back since.
     contended_since: Option<Instant>,
     /// See [`WriteLock::lift_limits`].
     has_lifted_limits: bool,
+    usage: LockUsage,
     // Dropped in this order, so that waiting writes get the gate before the next transaction asks for it.
     _gate: OwnedRwLockWriteGuard<()>,
     _place: Option<LockPlace>,
@@ -183,7 +191,10 @@ impl WriteLock {
     /// Marks the lock as in use for one more call; `None` unless this transaction holds it.
     pub(crate) fn enter(&self, id: u64) -> Option<LockUseGuard<'_>> {
         let mut state = lock(&self.state);
-        state.holder.as_mut().filter(|holder| holder.claimant.id == id)?.calls += 1;
+        let holder = state.holder_with(id)?;
+        holder.usage.idle += holder.idle_time();
+        holder.calls += 1;
+        holder.busy_since = Instant::now();
         Some(LockUseGuard { lock: self, id })
     }
 
@@ -232,8 +243,10 @@ impl WriteLock {
             since,
             calls: 1,
             idle_since: since,
+            busy_since: since,
             contended_since,
             has_lifted_limits: false,
+            usage: LockUsage::new(state.waiting.len()),
             _gate,
             _place: place,
         });
@@ -242,19 +255,49 @@ impl WriteLock {
 
     /// Lets this holder keep others waiting for as long as a transaction may be idle.
     pub(crate) fn lift_limits(&self, id: u64) {
-        let mut state = lock(&self.state);
-        if let Some(holder) = state.holder.as_mut().filter(|holder| holder.claimant.id == id) {
+        if let Some(holder) = lock(&self.state).holder_with(id) {
             holder.has_lifted_limits = true;
+        }
+    }
+
+    /// Records that this holder runs a statement.
+    pub(super) fn add_statement(&self, id: u64, shape: &Arc<Shape>) {
+        if let Some(holder) = lock(&self.state).holder_with(id) {
+            holder.usage.add_statement(shape);
         }
     }
 
     /// Releases the lock, if this transaction holds it.
     pub(crate) fn release(&self, id: u64) {
+        self.release_as(id, Ending::Released);
+    }
+
+    /// Like [`Self::release`], for a transaction whose ending is known.
+    pub(super) fn release_as(&self, id: u64, ending: Ending) {
         let mut state = lock(&self.state);
-        let Some(holder) = state.holder.take_if(|holder| holder.claimant.id == id) else { return };
+        let Some(holder) = state.holder_with(id) else { return };
         if holder.claimant != Claimant::TURN {
             let time = (holder.since.elapsed() * TIME_FOR_WRITES_FACTOR).min(TIME_FOR_WRITES_MAX);
             state.time_for_writes_ends = Some(Instant::now() + time);
+        }
+        self.remove_holder(&mut state, ending);
+    }
+
+    /// Takes the lock from its holder, and reports the holder if it has kept writes waiting for long.
+    fn remove_holder(&self, state: &mut State, ending: Ending) {
+        let Some(mut holder) = state.holder.take() else { return };
+        if let Some((_, since)) = state.waiting.values().next() {
+            holder.end_wait(*since);
+        }
+        holder.usage.idle += holder.idle_time();
+
+        let is_mount = holder.claimant.is_mount() && holder.claimant != Claimant::TURN;
+        let blocker = if is_mount { Blocker::Mount } else { Blocker::Transaction };
+        if let Some(wait) = holder.usage.wait(blocker, holder.since.elapsed(), ending) {
+            let running =
+                if holder.calls > 0 { holder.busy_since.elapsed() } else { Duration::ZERO };
+            let names = holder.usage.names(holder.claimant.user.take(), running);
+            self.metrics.events.writes_waited(wait, names);
         }
     }
 
@@ -279,7 +322,7 @@ impl WriteLock {
                 let left = self.limits.lock_hold.saturating_sub(waited.unwrap_or_default());
                 if left.is_zero() && !state.waiting.is_empty() {
                     state.remember(id, AbortReason::HeldTooLong);
-                    state.holder = None;
+                    self.remove_holder(&mut state, Ending::HoldLimit);
                     self.metrics.transactions.lock_revocations.add(1);
                     return;
                 }
@@ -302,6 +345,11 @@ impl WriteLock {
         state.holder.is_some()
     }
 
+    /// Like [`Self::is_held`], but never takes the lock from an abandoned holder.
+    pub(crate) fn has_holder(&self) -> bool {
+        lock(&self.state).holder.is_some()
+    }
+
     /// Whether the lock has a holder for which concurrent transactions must wait.
     pub(super) fn is_held_outside_turns(&self) -> bool {
         lock(&self.state).holder.as_ref().is_some_and(|holder| holder.claimant != Claimant::TURN)
@@ -315,7 +363,10 @@ impl WriteLock {
     /// Aborts a transaction at its next call; false if it neither holds the lock nor waits for it.
     pub(crate) fn abort(&self, id: u64) -> bool {
         let mut state = lock(&self.state);
-        let was_holder = state.holder.take_if(|holder| holder.claimant.id == id).is_some();
+        let was_holder = state.holder_with(id).is_some();
+        if was_holder {
+            self.remove_holder(&mut state, Ending::Aborted);
+        }
         let mut waiting = state.waiting.values().filter_map(|(claimant, _)| claimant.as_ref());
         let is_known = was_holder || waiting.any(|claimant| claimant.id == id);
         if is_known {
@@ -332,10 +383,8 @@ impl WriteLock {
     pub(crate) fn status(&self) -> LockStatus {
         let mut state = lock(&self.state);
         self.forget_abandoned(&mut state);
-        let holder = state.holder.as_ref().map(|holder| {
-            let idle = if holder.calls > 0 { Duration::ZERO } else { holder.idle_since.elapsed() };
-            (holder.claimant.clone(), holder.since.elapsed(), idle)
-        });
+        let holder = state.holder.as_ref();
+        let holder = holder.map(|it| (it.claimant.clone(), it.since.elapsed(), it.idle_time()));
         let waiting = state.waiting.values();
         let transactions: Vec<_> =
             waiting.filter_map(|(it, since)| Some((it.clone()?, since.elapsed()))).collect();
@@ -355,7 +404,11 @@ impl WriteLock {
 
     /// Releases the lock of a transaction that has outlasted the idle timeout: its node must have failed.
     fn forget_abandoned(&self, state: &mut State) {
-        state.holder.take_if(|it| it.calls == 0 && it.idle_since.elapsed() >= self.limits.idle);
+        let is_abandoned =
+            |it: &Holder| it.calls == 0 && it.idle_since.elapsed() >= self.limits.idle;
+        if state.holder.as_ref().is_some_and(is_abandoned) {
+            self.remove_holder(state, Ending::IdleLimit);
+        }
     }
 
     fn add_waiter(&self, state: &mut State, claimant: Option<Claimant>) -> Ticket<'_> {
@@ -363,6 +416,7 @@ impl WriteLock {
         state.waiting.insert(state.last_ticket, (claimant, Instant::now()));
         if let Some(holder) = &mut state.holder {
             holder.contended_since.get_or_insert_with(Instant::now);
+            holder.usage.waiters += 1;
         }
         Ticket(self, state.last_ticket)
     }
@@ -413,10 +467,12 @@ impl WriteLock {
             // The next holder may have the ordinary limits.
             return idle_left.min(hold_left).min(lock_idle).min(lock_hold);
         }
-        if !idle_left.is_zero() {
+        if idle_left.is_zero() {
+            self.remove_holder(state, Ending::IdleLimit);
+        } else {
             state.remember(holder.claimant.id, reason);
+            self.remove_holder(state, Ending::HoldLimit);
         }
-        state.holder = None;
         self.metrics.transactions.lock_revocations.add(1);
         lock_idle.min(lock_hold)
     }
@@ -446,7 +502,24 @@ impl WriteGate for WriteLock {
     }
 }
 
+impl Holder {
+    /// How long ago the holder's last call ended; zero while one runs.
+    fn idle_time(&self) -> Duration {
+        if self.calls > 0 { Duration::ZERO } else { self.idle_since.elapsed() }
+    }
+
+    /// Records that a waiter no longer waits for this holder. It may have waited for earlier ones too.
+    fn end_wait(&mut self, waiting_since: Instant) {
+        let waited = waiting_since.max(self.since).elapsed();
+        self.usage.longest_wait = self.usage.longest_wait.max(waited);
+    }
+}
+
 impl State {
+    fn holder_with(&mut self, id: u64) -> Option<&mut Holder> {
+        self.holder.as_mut().filter(|holder| holder.claimant.id == id)
+    }
+
     fn remember(&mut self, id: u64, why: AbortReason) {
         if self.aborted.len() == ABORTED_MAX {
             self.aborted.pop_front();
@@ -458,7 +531,7 @@ impl State {
 impl Drop for LockUseGuard<'_> {
     fn drop(&mut self) {
         let mut state = lock(&self.lock.state);
-        if let Some(holder) = state.holder.as_mut().filter(|it| it.claimant.id == self.id) {
+        if let Some(holder) = state.holder_with(self.id) {
             holder.calls = holder.calls.saturating_sub(1);
             holder.idle_since = Instant::now();
             self.lock.enforce_limits(&mut state);
@@ -468,7 +541,12 @@ impl Drop for LockUseGuard<'_> {
 
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
-        lock(&self.0.state).waiting.remove(&self.1);
+        let state = &mut *lock(&self.0.state);
+        if let Some((_, since)) = state.waiting.remove(&self.1)
+            && let Some(holder) = &mut state.holder
+        {
+            holder.end_wait(since);
+        }
     }
 }
 

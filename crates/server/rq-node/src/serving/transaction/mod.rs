@@ -31,6 +31,7 @@ pub(crate) mod held_lock;
 mod leader;
 pub(crate) mod listing;
 pub(crate) mod lock;
+mod lock_usage;
 pub(crate) mod outcome;
 pub(crate) mod protocol;
 pub(crate) mod queues;

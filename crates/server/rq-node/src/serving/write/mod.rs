@@ -257,16 +257,9 @@ impl Writes {
                 Outcome::Error(error) => (0, Some(error.clone())),
             };
             self.base.metrics.execution_errors.add(error.is_some().into());
-            self.shapes.count(
-                shape,
-                Run {
-                    rows,
-                    scanned_rows: result.scanned_rows,
-                    error,
-                    elapsed: result.elapsed,
-                    text: texts.take_next(),
-                },
-            );
+            let TimedOutcome { scanned_rows, steps, elapsed, .. } = *result;
+            let text = texts.take_next();
+            self.shapes.count(shape, Run { rows, scanned_rows, steps, error, elapsed, text });
         }
     }
 

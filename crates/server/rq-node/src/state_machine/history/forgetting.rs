@@ -22,6 +22,11 @@ impl History {
         state.forgotten_until_ms = state.forgotten_until_ms.max(until_ms);
     }
 
+    /// The time up to which writes are forgotten.
+    pub(crate) fn forgotten_until_ms(&self) -> Option<i64> {
+        lock(&self.state).forgotten_until_ms
+    }
+
     /// Removes the forgotten writes from a page of any member, which may not have erased them yet.
     pub(crate) fn omit_forgotten(&self, mut page: Page) -> Page {
         if let Some(until_ms) = lock(&self.state).forgotten_until_ms {

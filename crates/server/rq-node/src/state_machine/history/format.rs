@@ -1,8 +1,4 @@
-//! The files of the history, which consist of frames.
-//!
-//! ```text
-//! frame = length (4 bytes)  CRC-32C of the rest (4)  number (8)  payload      little-endian
-//! ```
+//! The files of the history, which consist of [frames](rq_history::frame).
 //!
 //! | file | frames |
 //! |---|---|
@@ -16,44 +12,15 @@ use std::io::{self, Write as _};
 
 use bytes::Bytes;
 use prost::Message as _;
-use rq_history::{Chunk, Damaged, Write};
+use rq_history::{
+    Chunk, Damaged, Write,
+    frame::{self, HEADER_BYTES, Header},
+};
 use rq_storage::File;
 
-const HEADER_BYTES: usize = 16;
 const COMPRESSION_LEVEL: i32 = 1;
 /// How much of a chunk is compressed or written at a time.
 const STEP_BYTES: usize = 1 << 20;
-
-/// The header of a frame whose payload arrives in parts.
-struct Header {
-    payload_bytes: u64,
-    checksum: u32,
-    number: u64,
-}
-
-impl Header {
-    fn new(number: u64) -> Self {
-        Self { payload_bytes: 0, checksum: crc32c::crc32c(&number.to_le_bytes()), number }
-    }
-
-    fn add_payload(&mut self, part: &[u8]) {
-        self.payload_bytes += part.len() as u64;
-        self.checksum = crc32c::crc32c_append(self.checksum, part);
-    }
-
-    fn frame_bytes(&self) -> u64 {
-        HEADER_BYTES as u64 + self.payload_bytes
-    }
-
-    fn encode(&self) -> io::Result<[u8; HEADER_BYTES]> {
-        let length = u32::try_from(self.payload_bytes).map_err(io::Error::other)?;
-        let mut bytes = [0; HEADER_BYTES];
-        bytes[..4].copy_from_slice(&length.to_le_bytes());
-        bytes[4..8].copy_from_slice(&self.checksum.to_le_bytes());
-        bytes[8..].copy_from_slice(&self.number.to_le_bytes());
-        Ok(bytes)
-    }
-}
 
 /// A frame whose checksum is valid.
 pub(super) struct Frame {
@@ -63,9 +30,7 @@ pub(super) struct Frame {
 
 impl Frame {
     pub(super) fn encode(number: u64, payload: &[u8]) -> io::Result<Vec<u8>> {
-        let mut header = Header::new(number);
-        header.add_payload(payload);
-        Ok([&header.encode()?[..], payload].concat())
+        frame::encode(number, payload)
     }
 
     pub(super) fn encode_compressed(content: &[u8]) -> io::Result<Vec<u8>> {
@@ -74,13 +39,8 @@ impl Frame {
 
     /// Takes the next frame; `None` at the end, and if the frame is incomplete or damaged.
     pub(super) fn decode(bytes: &mut Bytes) -> Option<Self> {
-        let (length, rest) = bytes.split_first_chunk()?;
-        let (checksum, rest) = rest.split_first_chunk()?;
-        let end = HEADER_BYTES + u32::from_le_bytes(*length) as usize;
-        if crc32c::crc32c(bytes.get(8..end)?) != u32::from_le_bytes(*checksum) {
-            return None;
-        }
-        let number = u64::from_le_bytes(*rest.first_chunk()?);
+        let (number, payload) = frame::decode(&mut &bytes[..])?;
+        let end = HEADER_BYTES + payload.len();
         Some(Self { number, payload: bytes.split_to(end).slice(HEADER_BYTES..) })
     }
 

@@ -17,6 +17,7 @@ mod opening;
 pub(crate) mod reading;
 mod recording;
 mod retention;
+mod schema_changes;
 mod status;
 
 use std::{
@@ -33,7 +34,7 @@ use rq_history::{WriteId, status::HistoryStatus};
 use rq_storage::{File, Files};
 use rq_sync::lock;
 
-use crate::{base::free_space::DiskGauge, base::options::Recording};
+use crate::base::{free_space::DiskGauge, observe::events::Events, options::Recording};
 
 /// The history of one node.
 #[derive(Debug)]
@@ -51,6 +52,8 @@ pub(crate) struct History {
     stores_directories: AtomicBool,
     /// Whether a failure was logged since the last recorded entry.
     has_warned: AtomicBool,
+    /// Reports the schema changes among the writes.
+    pub(crate) events: Events,
 }
 
 #[derive(Debug, Default)]
@@ -116,6 +119,7 @@ impl History {
             limit: AtomicU64::new(0),
             stores_directories: AtomicBool::new(false),
             has_warned: AtomicBool::new(false),
+            events: Events::default(),
         }
     }
 

@@ -211,6 +211,7 @@ impl HistorySink for EntrySink {
     fn store_writes(&self, mut writes: Vec<Write>) {
         for write in &mut writes {
             complete(write, self.id, &self.command);
+            self.history.emit_schema_changes(write);
         }
         self.history.append(self.id.index, &writes);
     }

@@ -101,3 +101,13 @@ pub fn format_seconds(seconds: f64) -> String {
         _ => format!("{:.0}h", seconds / 3600.0),
     }
 }
+
+/// Formats a count for a narrow column.
+pub(crate) fn format_count(count: u64) -> String {
+    match count {
+        ..100_000 => count.to_string(),
+        100_000..10_000_000 => format!("{}k", count / 1000),
+        10_000_000..10_000_000_000 => format!("{}M", count / 1_000_000),
+        _ => format!("{}G", count / 1_000_000_000),
+    }
+}

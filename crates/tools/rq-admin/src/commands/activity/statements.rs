@@ -7,11 +7,11 @@ use rq_client::{Client, Statement, Value};
 use rq_sql::token::{TokenKind, tokens};
 use rq_terminal::{failure::Failure, results::first_rows};
 
-use super::format_seconds;
+use super::{format_count, format_seconds};
 use crate::cli::StatementOrder;
 
 /// The headings of [`cells`]. The first ones are in the order of [`StatementOrder`].
-pub const HEADINGS: [&str; 6] = ["TIME", "RUNS", "MEAN", "ROWS", "SCANNED", "STATEMENT"];
+pub const HEADINGS: [&str; 7] = ["TIME", "RUNS", "MEAN", "ROWS", "SCANNED", "STEPS", "STATEMENT"];
 
 const WITHOUT_VALUES: &str = "Planned without the values: the real statement may also use a partial index, \
     an index on an expression, or an index for LIKE.";
@@ -30,6 +30,7 @@ pub fn ranked<'a>(
             sum.waiting += next.waiting;
             sum.rows += next.rows;
             sum.scanned_rows += next.scanned_rows;
+            sum.steps += next.steps;
             sum.total_seconds += next.total_seconds;
             sum.longest_seconds = sum.longest_seconds.max(next.longest_seconds);
         };
@@ -41,6 +42,7 @@ pub fn ranked<'a>(
         StatementOrder::Mean => mean_seconds(counts),
         StatementOrder::Rows => counts.rows as f64,
         StatementOrder::Scanned => counts.scanned_rows as f64,
+        StatementOrder::Steps => counts.steps as f64,
     };
     let mut sums: Vec<_> = sums.into_values().collect();
     sums.sort_by(|left, right| rank(right).total_cmp(&rank(left)));
@@ -59,6 +61,7 @@ pub fn increase(earlier: &[StatementCounts], later: &[StatementCounts]) -> Vec<S
                 conflicts: new.conflicts.saturating_sub(old.conflicts),
                 rows: new.rows.saturating_sub(old.rows),
                 scanned_rows: new.scanned_rows.saturating_sub(old.scanned_rows),
+                steps: new.steps.saturating_sub(old.steps),
                 total_seconds: new.total_seconds - old.total_seconds,
                 ..new.clone()
             })
@@ -70,19 +73,15 @@ pub fn increase(earlier: &[StatementCounts], later: &[StatementCounts]) -> Vec<S
 
 /// Formats the row of a statement.
 pub fn cells(counts: &StatementCounts) -> Vec<String> {
-    let [runs, rows, scanned] =
-        [counts.runs, counts.rows, counts.scanned_rows].map(|count| match count {
-            ..100_000 => count.to_string(),
-            100_000..10_000_000 => format!("{}k", count / 1000),
-            10_000_000..10_000_000_000 => format!("{}M", count / 1_000_000),
-            _ => format!("{}G", count / 1_000_000_000),
-        });
+    let [runs, rows, scanned, steps] =
+        [counts.runs, counts.rows, counts.scanned_rows, counts.steps].map(format_count);
     vec![
         format_seconds(counts.total_seconds),
         runs,
         format_seconds(mean_seconds(counts)),
         rows,
         scanned,
+        steps,
         counts.sql.clone(),
     ]
 }
@@ -144,6 +143,7 @@ mod tests {
             waiting: 0,
             rows: 0,
             scanned_rows: runs.into(),
+            steps: runs.into(),
             total_seconds: runs.into(),
             longest_seconds: 1.0,
         };

@@ -321,7 +321,7 @@ pub(crate) fn grouped(count: u64) -> String {
 }
 
 /// Formats a time as `--since` accepts it.
-pub(super) fn local_time(time: Timestamp) -> String {
+pub(crate) fn local_time(time: Timestamp) -> String {
     let now = ZonedDateTime::now();
     let time = time.to_zoned_datetime(now.time_zone().clone());
     time.strftime(if time.date() == now.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" })

@@ -20,6 +20,9 @@ use tokio::time::timeout;
 /// The paths requested from each member. None returns user data.
 const PATHS: [&str; 5] = ["/status", "/nodes?nonvoters&ver=2", "/readyz", "/leader", "/debug/vars"];
 
+/// The key of a node's recorded events and its last day of samples. They have no texts.
+pub(super) const RECORDS_KEY: &str = "/recorder?files";
+
 /// The timeout for each response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -37,9 +40,10 @@ pub async fn bundle(context: &Context, path: &Location, force: bool) -> Result<(
     let client = context.client()?;
     let cluster = list_members(&client).await?.require_members()?;
     let members = join_all(cluster.members.iter().map(|member| collect(&client, member))).await;
+    let records = join_all(cluster.members.iter().map(|member| records(&client, member))).await;
     let mut missing = Vec::new();
     let mut nodes = Map::new();
-    for (member, responses) in cluster.members.iter().zip(members) {
+    for ((member, responses), records) in cluster.members.iter().zip(members).zip(records) {
         let id = &member.node.id;
         for (path, response) in PATHS.iter().zip(&responses) {
             if let Err(error) = response {
@@ -51,7 +55,8 @@ pub async fn bundle(context: &Context, path: &Location, force: bool) -> Result<(
             .iter()
             .zip(responses)
             .filter_map(|(path, response)| Some(((*path).to_owned(), redact(response.ok()?))));
-        nodes.insert(id.clone(), Value::Object(responses.collect()));
+        let records = records.map(|records| (RECORDS_KEY.to_owned(), records));
+        nodes.insert(id.clone(), Value::Object(responses.chain(records).collect()));
     }
     let index = json!({
         "made_at": Timestamp::now().to_string(),
@@ -91,6 +96,12 @@ async fn collect(client: &Client, member: &Member) -> Vec<Result<Value, String>>
         Err(failure) => return PATHS.iter().map(|_| Err(failure.message.clone())).collect(),
     };
     join_all(PATHS.iter().map(|path| fetch(&client, path))).await
+}
+
+/// Requests the files of a member's recorder. It has none if it is turned off, or of another release.
+async fn records(client: &Client, member: &Member) -> Option<Value> {
+    let response = fetch(&member.client(client).ok()?, RECORDS_KEY).await.ok()?;
+    response.get("files").is_some().then_some(response)
 }
 
 /// Requests one path. Keeps a non-JSON body as text, and keeps error responses too.

@@ -4,5 +4,6 @@ pub mod diag;
 pub mod doctor;
 pub mod health;
 mod overload;
+pub mod report;
 pub mod status;
 pub mod tls;

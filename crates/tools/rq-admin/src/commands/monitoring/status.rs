@@ -17,6 +17,7 @@ use rq_health::{
     mounts::{self, Mount},
     warnings::WarningKind,
 };
+use rq_recorder::Incident;
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table_without},
@@ -25,7 +26,11 @@ use rq_terminal::{
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::{overload, tls};
+use super::{
+    overload,
+    report::{last_incident, status_line},
+    tls,
+};
 use crate::cli::Status;
 
 /// The refresh interval of `--watch`.
@@ -50,7 +55,7 @@ pub async fn run(context: &Context, args: &Status) -> Result<(), Failure> {
             WATCH_INTERVAL.as_secs()
         ));
         match collected {
-            Ok((cluster, verdict)) => context.print(&report(&cluster, &verdict))?,
+            Ok((cluster, verdict)) => context.print(&report(&cluster, &verdict, None))?,
             Err(failure) if failure.exit == Exit::Unauthorized => return Err(failure),
             Err(failure) => context.say(&failure.message),
         }
@@ -103,7 +108,12 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     {
         return Err(failure);
     }
-    context.print(&context.with_profile_reminder(report(&cluster, &verdict)))?;
+
+    // The past must not delay the status of a cluster that has a problem now.
+    let is_rq = cluster.leader_details().is_some_and(|details| details.settings.is_some());
+    let incident =
+        if is_rq && verdict.problems.is_empty() { last_incident(client).await } else { None };
+    context.print(&context.with_profile_reminder(report(&cluster, &verdict, incident.as_ref())))?;
     match verdict.problems.into_iter().next() {
         Some(worst) if cluster.leader().is_none() => Err(Failure::new(Exit::NotReady, worst.what)),
         _ => require_enforced_secret(&cluster).and_then(|()| require_effective_settings(&cluster)),
@@ -148,7 +158,11 @@ async fn outside_cluster(client: &Client) -> Option<Failure> {
     Some(Failure::new(Exit::NotReady, message))
 }
 
-fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) -> Report {
+fn report(
+    cluster: &Cluster,
+    Verdict { state, detail, problems, .. }: &Verdict,
+    incident: Option<&Incident>,
+) -> Report {
     let votes = cluster.votes(None);
     let mut text = format!("{state}: {detail}\n\n");
     let mut header = vec!["NODE", "ROLE", "VERSION", "APPLIED", "BEHIND", "DATABASE", "FREE", "UP"];
@@ -187,6 +201,7 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
     }));
     text.extend(free_pages_line(cluster));
     text.extend(compatibility_line(cluster));
+    text.extend(incident.map(status_line));
     for Problem { what, advice, .. } in problems {
         write!(text, "\n! {what}\n  → {advice}\n").expect("writing to a String cannot fail");
     }
@@ -203,6 +218,7 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
             "archive": archive,
             "mounts": mounts.iter().map(mount_data).collect::<Vec<_>>(),
             "applications": applications,
+            "last_incident": incident.map(|it| json!({ "period": it.period, "summary": it.summary })),
             "problems": problems.iter().map(problem).collect::<Vec<Value>>(),
         }),
         names: cluster.members.iter().map(|member| member.node.id.clone()).collect(),

@@ -1,0 +1,155 @@
+//! Explains each change of leader. Only the old leader knows why it gave way.
+
+use std::collections::BTreeMap;
+
+use super::{Fact, Line, Rank};
+use crate::{Cause, Condition, Event, GapReason, Period, Recording, wording};
+
+/// What the old leader has recorded within this time of an election can explain it.
+const CAUSE_MS: i64 = 30_000;
+
+/// An election, as all members together have seen it.
+struct Election<'a> {
+    term: u64,
+    leader: &'a str,
+    /// The term and the node ID of the previous leader.
+    previous: Option<&'a (u64, String)>,
+    /// When the first member learned of the new leader.
+    time_ms: i64,
+}
+
+/// One fact for each term that had a leader.
+pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
+    let mut elections = BTreeMap::new();
+    for timed in recordings.iter().flat_map(|recording| &recording.events) {
+        if let Event::Leader { term, leader, previous } = &timed.event {
+            let new = Election { term: *term, leader, previous: None, time_ms: timed.time_ms };
+            let election = elections.entry((*term, leader)).or_insert(new);
+            // A member that was cut off has missed the leaders in between.
+            election.previous = election.previous.max(previous.as_ref());
+            election.time_ms = election.time_ms.min(timed.time_ms);
+        }
+    }
+
+    elections.retain(|_, election| election.is_recent(recordings));
+    elections.values().map(|it| it.explain(recordings)).collect()
+}
+
+impl Election<'_> {
+    /// Whether the election has happened when it was recorded. A member that starts, or whose link
+    /// returns, learns of one that may be long past. The winner's records decide, if it has any.
+    fn is_recent(&self, recordings: &[&Recording]) -> bool {
+        let winner = recordings.iter().find(|recording| {
+            recording.node == self.leader
+                && !recording.gaps.iter().any(|gap| gap.period.contains(self.time_ms))
+        });
+        match winner {
+            Some(winner) => self.seen_by(winner).is_some(),
+            None => self.previous.is_some(),
+        }
+    }
+
+    /// When a member learned of this election.
+    fn seen_by(&self, member: &Recording) -> Option<i64> {
+        let is_this =
+            |event: &Event| matches!(event, Event::Leader { term, .. } if *term == self.term);
+        member.events.iter().find(|timed| is_this(&timed.event)).map(|timed| timed.time_ms)
+    }
+
+    fn explain(&self, recordings: &[&Recording]) -> Fact {
+        let Self { term, leader, time_ms, .. } = *self;
+        let line = |text| Line::at(time_ms, text);
+        let Some((old_term, old)) = self.previous else {
+            return Fact::plain(line(format!("{leader} became the leader (term {term})")));
+        };
+        let change = if old == leader {
+            format!("{leader} was elected again (term {term})")
+        } else {
+            format!("leadership moved from {old} to {leader} (term {term})")
+        };
+
+        let Some(recording) = recordings.iter().find(|recording| recording.node == *old) else {
+            let text = format!("{change}; cause unknown, because the records of {old} are missing");
+            let advice = format!("start {old}, or add its data directory with --dir");
+            return Fact::trouble(line(text), Rank::UnexplainedElection, advice);
+        };
+        if let Some(cause) = self.recorded_cause(recording, *old_term) {
+            let line = line(format!("{change}, because {}", wording::cause(old, cause)));
+            if cause.is_planned() {
+                return Fact::plain(line);
+            }
+            return Fact::trouble(line, Rank::ExplainedElection, advice(old, cause));
+        }
+
+        let around = Period::between(time_ms, time_ms).widened(CAUSE_MS);
+        if recording
+            .gaps
+            .iter()
+            .any(|it| it.reason == GapReason::Stopped && it.period.overlaps(around))
+            && preceding_trouble(recording, around).is_none()
+        {
+            return Fact::plain(line(format!("{change}, after {old} shut down")));
+        }
+        let (text, rank) = match preceding_trouble(recording, around) {
+            Some(trouble) => (format!("{change}, after {trouble}"), Rank::ExplainedElection),
+            None => (format!("{change}; cause unknown"), Rank::UnexplainedElection),
+        };
+        Fact::trouble(line(text), rank, format!("check the host and the network of {old}"))
+    }
+
+    /// The reason for which the old leader last tried to give way.
+    fn recorded_cause(&self, old_leader: &Recording, old_term: u64) -> Option<Cause> {
+        // The old leader's own clock tells whether the attempt was recent, if that node saw the outcome.
+        let seen_ms = self.seen_by(old_leader).unwrap_or(self.time_ms);
+        let is_recent = |time_ms: i64| {
+            [self.time_ms, seen_ms].iter().any(|it| it.abs_diff(time_ms) <= CAUSE_MS.unsigned_abs())
+        };
+        old_leader.events.iter().rev().find_map(|timed| match timed.event {
+            Event::Succession { term, cause }
+                if term == old_term && !cause.is_symptom() && is_recent(timed.time_ms) =>
+            {
+                Some(cause)
+            }
+            _ => None,
+        })
+    }
+}
+
+/// What had happened to the old leader around an election that it did not bring about.
+fn preceding_trouble(old_leader: &Recording, around: Period) -> Option<String> {
+    let node = &old_leader.node;
+    let has_ended = old_leader.gaps.iter().any(|gap| {
+        matches!(gap.reason, GapReason::AbruptEnd | GapReason::HostRestart | GapReason::NoStop)
+            && gap.period.overlaps(around)
+    });
+    if has_ended {
+        return Some(format!("{node} ended abruptly"));
+    }
+
+    let pause = old_leader.events.iter().find(|timed| match timed.event {
+        Event::Pause { duration_ms } => {
+            Period::between(timed.time_ms.saturating_sub(duration_ms), timed.time_ms)
+                .overlaps(around)
+        }
+        _ => false,
+    });
+    if let Some(pause) = pause {
+        return wording::event(node, pause);
+    }
+
+    let mut stalls = old_leader.spans.iter().filter(|it| it.condition == Condition::DiskStalled);
+    stalls
+        .any(|span| span.period.overlaps(around))
+        .then(|| wording::cause(node, Cause::DiskStalled))
+}
+
+fn advice(old_leader: &str, cause: Cause) -> String {
+    match cause {
+        Cause::DiskStalled => format!("check the disk of {old_leader}, and its kernel's log"),
+        Cause::LowOnSpace | Cause::LowOnHostingSpace => {
+            "free disk space: rqctl runbook full-disk".to_owned()
+        }
+        Cause::CutOff => format!("check the network of {old_leader}: rqctl runbook split-network"),
+        _ => format!("run rqctl status, and read the log of {old_leader}"),
+    }
+}

@@ -1,0 +1,174 @@
+//! The rules that say which conditions, events and gaps are trouble.
+
+use std::collections::{HashMap, HashSet};
+
+use rq_health::ImpairmentKind;
+
+use super::{Fact, Line, Rank};
+use crate::{
+    Condition, Event, Failures, Gap, GapReason, Period, Recording, Span, TimedEvent, wording,
+};
+
+/// Writes that have waited for longer than this make an incident.
+const LONG_WAIT_MS: i64 = 5000;
+/// A shorter time without a leader is an ordinary part of a start or an election.
+const LEADERLESS_MS: i64 = 5000;
+/// How long the links to a member may be broken before its shutdown and after its start.
+const RESTART_MARGIN_MS: i64 = 60_000;
+
+/// The facts of all members, apart from their elections.
+pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
+    let mut facts = Vec::new();
+    for recording in recordings {
+        let node = &recording.node;
+        facts.extend(recording.gaps.iter().filter_map(|gap| of_gap(node, gap)));
+        facts.extend(recording.spans.iter().filter_map(|span| of_span(node, span, recordings)));
+        facts.extend(recording.failures.iter().map(|failures| of_failures(node, failures)));
+    }
+
+    // Every member records the same changes of the schema and of the membership.
+    let mut events: Vec<_> =
+        recordings.iter().flat_map(|it| it.events.iter().map(|event| (&it.node, event))).collect();
+    events.sort_by_key(|(_, timed)| (timed.time_ms, timed.names.object.is_none()));
+    let mut schema_witnesses = HashMap::new();
+    let mut schema_changes = HashSet::new();
+    let mut last_membership = None;
+    for (node, timed) in events {
+        let is_repeated = match &timed.event {
+            Event::SchemaChange { index, proposed_ms, object_type, .. } => {
+                let entry = (index, proposed_ms);
+                *schema_witnesses.entry(entry).or_insert(node) != node
+                    || !schema_changes.insert((entry, object_type, &timed.names.object))
+            }
+            Event::Members(membership) => last_membership.replace(membership) == Some(membership),
+            _ => false,
+        };
+        if !is_repeated {
+            facts.extend(of_event(node, timed));
+        }
+    }
+    facts
+}
+
+/// The process ended at some time between the last record and the next start.
+fn of_gap(node: &str, gap: &Gap) -> Option<Fact> {
+    let (text, period) = match gap.reason {
+        GapReason::AbruptEnd => (format!("{node} ended abruptly"), gap.period),
+        GapReason::HostRestart => {
+            (format!("{node} ended abruptly, and its host restarted"), gap.period)
+        }
+        GapReason::NoStop => {
+            (format!("{node} ended abruptly, unless it is still running"), gap.period)
+        }
+        GapReason::BeforeRecords | GapReason::Stopped | GapReason::Lost => return None,
+    };
+    let details =
+        vec![format!("it had run for {} at its last record", wording::duration(gap.uptime_ms))];
+    let advice = format!("read the last lines of the log of {node}, and its kernel's log");
+    Some(Fact::trouble(Line { details, ..Line::during(period, text) }, Rank::AbruptEnd, advice))
+}
+
+fn of_span(node: &str, span: &Span, recordings: &[&Recording]) -> Option<Fact> {
+    let mut line = Line::during(span.period, wording::condition(node, &span.condition));
+    if span.is_ongoing {
+        line.details.push("this has not ended".to_owned());
+    }
+
+    let check_disk = format!("check the disk of {node}, and its kernel's log");
+    let free_space = "free disk space: rqctl runbook full-disk".to_owned();
+    let (rank, advice) = match &span.condition {
+        Condition::NoLeader if span.duration_ms <= LEADERLESS_MS => return None,
+        Condition::NoLeader | Condition::ClockSkew { .. } => return Some(Fact::plain(line)),
+        Condition::LinkBroken { member } if was_shut_down(recordings, member, span.period) => {
+            return None;
+        }
+        Condition::LinkBroken { member } => {
+            (Rank::BrokenLink, format!("check whether {member} was running, and its network"))
+        }
+        Condition::DiskStalled => (Rank::Impairment, check_disk),
+        Condition::MemberFull { .. } => (Rank::Impairment, free_space),
+        Condition::JobFailing { .. } | Condition::JobStalled { .. } => (
+            Rank::FailedJob,
+            format!("read the error in the log of {node}, and check the job's destination"),
+        ),
+        Condition::Impaired { kind } => match kind {
+            // These are the steps of planned work.
+            ImpairmentKind::Upgrading
+            | ImpairmentKind::SettingsDiffer
+            | ImpairmentKind::AwaitsCluster
+            | ImpairmentKind::Removed => return Some(Fact::plain(line)),
+            ImpairmentKind::DiskFull | ImpairmentKind::LogWaits => (Rank::FullDisk, free_space),
+            ImpairmentKind::LogHangs => (Rank::LongWrite, check_disk),
+            ImpairmentKind::SlowEntry => {
+                (Rank::LongWrite, "see rqctl manual large-tables".to_owned())
+            }
+            ImpairmentKind::Overloaded => (
+                Rank::Overload,
+                "make the costliest statement cheaper, or send fewer requests".to_owned(),
+            ),
+            _ => (Rank::Impairment, format!("run rqctl status, and read the log of {node}")),
+        },
+    };
+
+    let mut fact = Fact::trouble(line, rank, advice);
+    if let Some(trouble) = &mut fact.trouble {
+        trouble.is_ongoing = span.is_ongoing;
+        trouble.statement.clone_from(&span.statement);
+    }
+    Some(fact)
+}
+
+/// Whether a member was shut down for all of a period, give or take the time of a restart.
+fn was_shut_down(recordings: &[&Recording], member: &str, period: Period) -> bool {
+    let gaps = recordings.iter().filter(|it| it.node == member).flat_map(|it| &it.gaps);
+    let stops = gaps.filter(|gap| gap.reason == GapReason::Stopped);
+
+    // A member that restarts several times in a row may never be reached in between.
+    let mut downtimes: Vec<Period> = Vec::new();
+    for downtime in stops.map(|gap| gap.period.widened(RESTART_MARGIN_MS)) {
+        match downtimes.last_mut() {
+            Some(last) if last.overlaps(downtime) => *last = last.joined(downtime),
+            _ => downtimes.push(downtime),
+        }
+    }
+    downtimes.iter().any(|it| it.contains(period.since_ms) && it.contains(period.until_ms))
+}
+
+fn of_failures(node: &str, failures: &Failures) -> Fact {
+    let Failures { period, requests, failed } = failures;
+    let text = format!("{failed} of {} to {node} failed", rq_text::counted(requests, "request"));
+    let advice = format!("read the errors in the clients' logs, and the log of {node}");
+    Fact::trouble(Line::during(*period, text), Rank::FailedRequests, advice)
+}
+
+fn of_event(node: &str, timed: &TimedEvent) -> Option<Fact> {
+    let text = wording::event(node, timed)?;
+    let ending_now = |duration_ms: i64| {
+        Period::between(timed.time_ms.saturating_sub(duration_ms), timed.time_ms)
+    };
+    let read_log = || format!("read the error in the log of {node}");
+    Some(match &timed.event {
+        Event::Stop { is_failure: true } => {
+            Fact::trouble(Line::at(timed.time_ms, text), Rank::AbruptEnd, read_log())
+        }
+        Event::Task { succeeded: false, .. } => {
+            Fact::trouble(Line::at(timed.time_ms, text), Rank::FailedRequests, read_log())
+        }
+        Event::Pause { duration_ms } => Fact::plain(Line::during(ending_now(*duration_ms), text)),
+        Event::SlowStatement { duration_ms } => {
+            let line = Line::during(ending_now(*duration_ms), text);
+            Fact { minor_ms: Some(*duration_ms), ..Fact::plain(line) }
+        }
+        Event::WritesWaited(wait) => {
+            let details = wording::wait_details(wait, &timed.names);
+            let line = Line { details, ..Line::during(ending_now(wait.held_ms), text) };
+            if wait.waited_ms > LONG_WAIT_MS {
+                let advice = "split that work into short writes: rqctl manual large-tables";
+                Fact::trouble(line, Rank::BlockedWrites, advice.to_owned())
+            } else {
+                Fact { minor_ms: Some(wait.waited_ms), ..Fact::plain(line) }
+            }
+        }
+        _ => Fact::plain(Line::at(timed.time_ms, text)),
+    })
+}

@@ -1,0 +1,132 @@
+//! Adds up the costs of statements, and notices when a shape begins to take many more steps.
+//!
+//! Under overload the time of every statement rises, but only the steps of the culprit do.
+
+use std::{
+    cmp::Reverse,
+    collections::{HashMap, VecDeque},
+};
+
+use rq_sql::token::tokens;
+
+use crate::{
+    Period, Slowdown, StatementCost, TimedEvent, Usage,
+    format::{ShapeUsage, Statements, Texts},
+};
+
+/// The factor by which the steps per run rise in a slowdown.
+const SLOWDOWN_FACTOR: f64 = 10.0;
+/// How many of the latest schema changes are remembered.
+const SCHEMA_CHANGES_MAX: usize = 1000;
+
+/// The usage of each shape in some intervals.
+#[derive(Default)]
+pub(super) struct Costs {
+    shapes: HashMap<u64, Usage>,
+    pub(super) total: Usage,
+}
+
+impl Costs {
+    pub(super) fn add(&mut self, statements: &Statements) {
+        for shape in &statements.shapes {
+            self.shapes.entry(shape.id).or_default().add(shape.usage);
+            self.total.add(shape.usage);
+        }
+        self.total.add(statements.others);
+    }
+
+    /// The shapes with the most time, costliest first.
+    pub(super) fn ranked(&self, histories: &ShapeHistories, count: usize) -> Vec<StatementCost> {
+        let mut shapes: Vec<_> = self.shapes.iter().collect();
+        shapes.sort_by_key(|(id, usage)| (Reverse(usage.time_us), **id));
+
+        let describe = |(id, usage): (&u64, &Usage)| {
+            let history = histories.shapes.get(id);
+            // The slowdown may lie outside these intervals.
+            let mut slowdown = history.and_then(|history| history.slowdown.clone());
+            slowdown.take_if(|slowdown| !is_slower(*usage, slowdown.before));
+            StatementCost {
+                id: format!("{id:016x}"),
+                sql: history.and_then(|history| history.sql.clone()),
+                usage: *usage,
+                share: usage.share_of(self.total),
+                slowdown,
+            }
+        };
+        shapes.into_iter().take(count).map(describe).collect()
+    }
+}
+
+/// What is known about each shape from all intervals so far.
+#[derive(Default)]
+pub(super) struct ShapeHistories {
+    shapes: HashMap<u64, ShapeHistory>,
+    /// The schema changes, each with the time at which this node applied it.
+    schema_changes: VecDeque<(i64, TimedEvent)>,
+}
+
+#[derive(Default)]
+struct ShapeHistory {
+    sql: Option<String>,
+    /// The beginning of the last interval in which the shape was not slow, and the totals at its end.
+    normal: Option<(i64, Usage)>,
+    /// The latest slowdown.
+    slowdown: Option<Slowdown>,
+}
+
+impl ShapeHistories {
+    pub(super) fn add_schema_change(&mut self, applied_ms: i64, change: TimedEvent) {
+        if self.schema_changes.len() == SCHEMA_CHANGES_MAX {
+            self.schema_changes.pop_front();
+        }
+        self.schema_changes.push_back((applied_ms, change));
+    }
+
+    pub(super) fn add(&mut self, statements: &Statements, texts: &Texts<'_>, interval: Period) {
+        for shape in &statements.shapes {
+            let history = self.shapes.entry(shape.id).or_default();
+            if history.sql.is_none() {
+                history.sql = texts.shapes.get(&shape.id).map(|text| (*text).to_owned());
+            }
+            history.add(shape, interval, &self.schema_changes);
+        }
+    }
+}
+
+impl ShapeHistory {
+    fn add(&mut self, shape: &ShapeUsage, interval: Period, changes: &VecDeque<(i64, TimedEvent)>) {
+        if let Some(slowdown) = self.slowdown.as_mut().filter(|slowdown| slowdown.persists) {
+            slowdown.persists = is_slower(shape.usage, slowdown.before);
+            if slowdown.persists {
+                return slowdown.after.add(shape.usage);
+            }
+        }
+
+        // After a restart, the baseline is that of the previous process.
+        let (normal_ms, remembered) = self.normal.unwrap_or((i64::MIN, Usage::default()));
+        let before = if shape.earlier.runs > 0 { shape.earlier } else { remembered };
+        if !is_slower(shape.usage, before) {
+            let mut totals = shape.earlier;
+            totals.add(shape.usage);
+            self.normal = Some((interval.since_ms, totals));
+            return;
+        }
+
+        let sql = self.sql.as_deref().unwrap_or_default();
+        let change = changes.iter().rfind(|(applied_ms, change)| {
+            *applied_ms >= normal_ms
+                && change.names.table.as_deref().is_some_and(|table| mentions(sql, table))
+        });
+        let schema_change = change.map(|(_, change)| change.clone());
+        self.slowdown =
+            Some(Slowdown { before, after: shape.usage, schema_change, persists: true });
+    }
+}
+
+fn is_slower(usage: Usage, before: Usage) -> bool {
+    before.steps > 0 && usage.steps_per_run() >= before.steps_per_run() * SLOWDOWN_FACTOR
+}
+
+fn mentions(sql: &str, table: &str) -> bool {
+    tokens(sql).any(|token| token.name().is_some_and(|name| name.eq_ignore_ascii_case(table)))
+}

@@ -1,0 +1,153 @@
+//! `report`: tells what happened in the cluster during a period, from the records of its members.
+
+mod files;
+mod text;
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use rq_api::paths;
+use rq_client::{Client, Error, Request};
+use rq_command::Context;
+use rq_recorder::{Incident, MemberRecords, Period, Report};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    report, terminal,
+};
+use serde_json::json;
+
+use crate::cli;
+
+const DEFAULT_PERIOD_MS: i64 = 24 * 60 * 60 * 1000;
+/// How far `--at` reaches in each direction.
+const AT_MARGIN_MS: i64 = 15 * 60 * 1000;
+/// A period that reaches the present ends this much later, to include the members' newest sample.
+const PRESENT_MARGIN_MS: i64 = 2000;
+/// How long `status` waits for the last incident.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// `report`.
+#[crate::boxed(?Send)]
+pub async fn run(context: &Context, args: &cli::Report) -> Result<(), Failure> {
+    let period = period(args, Timestamp::now())?;
+    let mut stored = Vec::new();
+    for path in &args.directories {
+        stored.extend(files::read(path, period)?);
+    }
+
+    let is_brief = context.global.output == report::Format::Table;
+    let live = async { request(&context.client()?, period, is_brief, "").await };
+    let report = match live.await {
+        live if stored.is_empty() => live?,
+        Ok(live) => Report::new(period, combine(stored, live.members)),
+        Err(failure) => {
+            context.say(&format!("The report has only the records of --dir: {}", failure.message));
+            Report::new(period, combine(stored, Vec::new()))
+        }
+    };
+
+    context.print(&report::Report {
+        text: text::render(&report),
+        names: report.incidents.iter().map(|incident| incident.summary.clone()).collect(),
+        data: json!(report),
+    })
+}
+
+/// The last incident of the past day that is over, for `status`; `None` also after any failure.
+pub(super) async fn last_incident(client: &Client) -> Option<Incident> {
+    let until_ms = Timestamp::now().as_millisecond();
+    let period = Period { since_ms: until_ms - DEFAULT_PERIOD_MS, until_ms };
+    let timeout = format!("&timeout={}ms", STATUS_TIMEOUT.as_millis());
+    let request = request(client, period, true, &timeout);
+    let report = tokio::time::timeout(STATUS_TIMEOUT, request).await.ok()?.ok()?;
+    report.incidents.into_iter().rfind(|incident| !incident.is_ongoing)
+}
+
+/// The line with which `status` mentions an incident.
+pub(super) fn status_line(incident: &Incident) -> String {
+    let time = text::time(incident.period.since_ms);
+    format!("\nLast incident, at {time}: {}. See rqctl report\n", incident.summary)
+}
+
+fn period(args: &cli::Report, now: Timestamp) -> Result<Period, Failure> {
+    let milliseconds = |time: Option<Timestamp>| time.map(Timestamp::as_millisecond);
+    let at_ms = milliseconds(args.at);
+    let present_ms = now.as_millisecond() + PRESENT_MARGIN_MS;
+
+    let until_ms = at_ms.map(|at_ms| at_ms + AT_MARGIN_MS).or(milliseconds(args.until));
+    let until_ms = until_ms.map_or(present_ms, |until_ms| until_ms.min(present_ms));
+    let since_ms = at_ms.map(|at_ms| at_ms - AT_MARGIN_MS).or(milliseconds(args.since));
+    let since_ms = since_ms.unwrap_or(until_ms - DEFAULT_PERIOD_MS);
+    if since_ms >= until_ms {
+        let message = "the period is empty: it must begin in the past, and before --until";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    Ok(Period { since_ms, until_ms })
+}
+
+/// Requests the report from any node. `parameters` are appended to the query string.
+async fn request(
+    client: &Client,
+    period: Period,
+    is_brief: bool,
+    parameters: &str,
+) -> Result<Report, Failure> {
+    let time = |time_ms| Timestamp::from_millisecond(time_ms).unwrap_or(Timestamp::MIN);
+    let target = format!(
+        "{}?members&since={}&until={}&brief={is_brief}{parameters}",
+        paths::RECORDER,
+        time(period.since_ms),
+        time(period.until_ms)
+    );
+    let body = async { client.send(Request::get(target)).await?.accept().await?.bytes().await };
+    let body = body.await.map_err(|error| match error {
+        Error::Refused { status: 404, .. } => Failure::new(
+            Exit::Incompatible,
+            "the server has no recorder; rqctl status shows its version",
+        ),
+        error => Failure::from(error),
+    })?;
+    serde_json::from_slice(&body)
+        .map_err(|error| Failure::new(Exit::Failed, format!("the report is malformed: {error}")))
+}
+
+/// Adds the members that have responded to the stored recordings. A running node knows its own
+/// records best.
+fn combine(stored: Vec<MemberRecords>, mut live: Vec<MemberRecords>) -> Vec<MemberRecords> {
+    let cluster = |members: &[MemberRecords]| {
+        members.iter().find_map(|member| member.recording.as_ref()?.membership.cluster.clone())
+    };
+    if cluster(&stored).zip(cluster(&live)).is_some_and(|(stored, live)| stored != live) {
+        terminal::warn("the running cluster is not that of --dir, so its records are left out");
+        live.clear();
+    }
+
+    let (mut members, missing): (Vec<_>, Vec<_>) =
+        live.into_iter().partition(|it| it.recording.is_some());
+    for member in stored.into_iter().chain(missing) {
+        if members.iter().all(|known| known.id != member.id) {
+            members.push(member);
+        }
+    }
+    members
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_period_never_reaches_into_the_future() {
+        let minutes = |minutes: i64| Timestamp::from_second(minutes * 60).ok();
+        let period = |since, until, at| {
+            let args = cli::Report { since, until, at, directories: Vec::new() };
+            let period = period(&args, minutes(2000).unwrap()).map_err(|failure| failure.exit)?;
+            Ok((period.since_ms / 60_000, period.until_ms / 60_000))
+        };
+        assert_eq!(period(None, None, None), Ok((560, 2000)));
+        assert_eq!(period(None, minutes(1500), None), Ok((60, 1500)));
+        assert_eq!(period(None, None, minutes(100)), Ok((85, 115)));
+        assert_eq!(period(None, None, minutes(1995)), Ok((1980, 2000)));
+        assert_eq!(period(minutes(2001), None, None), Err(Exit::Usage));
+    }
+}
