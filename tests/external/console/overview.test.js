@@ -55,12 +55,16 @@ test("the overview follows a cluster through its failures", async (t) => {
   await page.unrouteAll({ behavior: "wait" });
 
   await makeLeader(address, "n2");
-  await page.getByText(/n2 became the leader/).waitFor();
-  assert.ok((await page.getByRole("figure", { name: "Latency" }).locator(".election").count()) > 0);
+  await page.getByText(/leadership moved from n1 to n2 .* because n1 was asked to step down/).waitFor();
+  assert.ok((await page.getByRole("figure", { name: "Latency" }).locator(".event").count()) > 0);
   assert.equal(await page.locator("#role").innerText(), "Follower");
 
   await nodes[2].kill();
   await agreement(page, host, /^Available, with problems: .* cannot tolerate another failure$/m);
+  await page.getByRole("heading", { name: /^Since .* could not reach n3/ }).waitFor();
+  await page.getByLabel("Period").selectOption("Last 24 hours");
+  await page.getByRole("figure", { name: "Latency" }).getByText("24 h ago").waitFor();
+  assert.equal(await page.getByRole("figure", { name: "Latency" }).locator(".trouble").count(), 1);
   await page.getByRole("link", { name: "Cluster" }).click();
   const dead = page.getByRole("row", { name: /^n3 Unreachable/ });
   assert.deepEqual(await dead.getByRole("button").allTextContents(), ["Make replica", "Remove"]);

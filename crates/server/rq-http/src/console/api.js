@@ -16,6 +16,7 @@ const PERMISSIONS = [
   ["db/load", "load"],
   ["status", "status"],
   ["nodes", "status"],
+  ["recorder", "status"],
   ["leader", "leader-ops"],
   ["remove", "remove"],
   ["promote", "promote or remove"],

@@ -1,6 +1,6 @@
 // Polls the state of the node and its cluster, for the header and for all views.
 
-import { call, Failure, read } from "./api.js";
+import { Failure, read } from "./api.js";
 import { poller } from "./poll.js";
 
 /** How long the node may take to respond, in milliseconds. It waits two seconds for each member. */
@@ -29,7 +29,6 @@ const TIMEOUT = 10_000;
  * @property {any} status the document of `/status`
  * @property {{state: string, detail: string, tone: string, problems: {what: string, advice: string}[]}} verdict
  * @property {Member[]} members sorted by node ID
- * @property {string} metrics in the text format of Prometheus
  * @property {number} now the node's time, in milliseconds since the epoch
  */
 
@@ -48,8 +47,7 @@ async function observe() {
   const options = { signal: AbortSignal.timeout(TIMEOUT) };
   const own = await read("status?key=store", options);
   if (!own.node_id) throw new Error("The node is still opening its database.");
-  const [metrics, { nodes }, { members: reports, verdict, ...status }] = await Promise.all([
-    call("metrics", options).then((response) => response.text()),
+  const [{ nodes }, { members: reports, verdict, ...status }] = await Promise.all([
     read("nodes?ver=2&nonvoters&raft_index&timeout=2s", options),
     // The members are queried at the same moment, so that their applied indexes can be compared.
     read("status?members&timeout=2s", options),
@@ -61,7 +59,7 @@ async function observe() {
       const report = member.reachable ? reports[member.id] : undefined;
       return { ...member, status: report?.status, statusError: report?.error };
     });
-  return { status, verdict, members, metrics, now: Date.parse(status.node.current_time) };
+  return { status, verdict, members, now: Date.parse(status.node.current_time) };
 }
 
 /**
