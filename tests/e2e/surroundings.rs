@@ -57,6 +57,8 @@ fn a_directory_with_the_data_of_another_program_is_refused() {
         assert!(said.contains(expected), "{said}");
         assert!(said.contains("start on an empty directory"), "{said}");
         assert_eq!(said.contains("rqctl boot data.sqlite"), said.contains("rqlite"), "{said}");
+        let checked = refusal(place.path().to_str().unwrap(), &["-check"]);
+        assert!(checked.contains(expected), "{checked}");
         assert!(!place.path().join("node.json").exists());
     }
 }
@@ -71,6 +73,8 @@ fn a_sqlite_file_is_not_taken_for_the_nodes_data() {
     let said = refusal(file.to_str().unwrap(), &[]);
     assert!(said.contains("shop.db is a file, but a node keeps its data in a directory"), "{said}");
     assert!(said.contains("rqctl boot"), "{said}");
+    let checked = refusal(file.to_str().unwrap(), &["-check"]);
+    assert!(checked.contains("shop.db is a file"), "{checked}");
 }
 
 #[test]

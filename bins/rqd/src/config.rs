@@ -95,7 +95,7 @@ pub struct Config {
     pub retention_problems: Vec<String>,
     /// Resource limits.
     pub limits: Limits,
-    /// Whether an infinite number fails the whole response, as in rqlited.
+    /// Whether an infinite number fails the whole response.
     pub strict_infinity: bool,
     /// The log format and levels.
     pub log: LogConfig,

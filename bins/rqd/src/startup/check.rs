@@ -40,6 +40,7 @@ pub(crate) fn errors(config: &Config) -> Vec<String> {
         change_data_capture(config),
         metrics(config),
         extensions::check(config),
+        rq_node::check_foreign_data(&config.data_directory).map_err(|error| error.to_string()),
         rq_node::check_peers_file(&config.data_directory).map_err(|error| error.to_string()),
     ];
     let errors = checked.into_iter().filter_map(Result::err);

@@ -63,6 +63,21 @@ impl DirectoryView {
     }
 }
 
+/// Checks that a node would not refuse its data directory as another program's. Takes no lock, and
+/// accepts a directory that does not exist yet.
+///
+/// # Errors
+/// The path is a file, or the directory holds the data of another program.
+pub fn check_foreign_data(root: &Path) -> Result<(), Error> {
+    if root.is_file() {
+        return Err(Error::IsFile { path: root.to_owned() });
+    }
+    if root.is_dir() && matches!(read_identity(&UntouchedFiles, root), Ok(Identity::New)) {
+        foreign::refuse(&UntouchedFiles, root)?;
+    }
+    Ok(())
+}
+
 /// A file opened for reading; `None` for one that would have been created.
 #[derive(Debug)]
 struct UntouchedFile(Option<fs::File>);

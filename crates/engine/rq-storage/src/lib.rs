@@ -71,7 +71,7 @@ pub use crate::{
     error::{Error, ForeignData},
     files::{DirectoryEntry, File, Files, RealFiles, read_small, replace_small},
     identity::{DIRECTORY_FORMAT, DataDirectory, Identity, IdentityProblem, NodeIdentity},
-    inspect::{DirectoryView, UntouchedFiles},
+    inspect::{DirectoryView, UntouchedFiles, check_foreign_data},
     log::{
         Completion, Defect, Execution, Health, Log, LogOptions, LogSpace, LogState, Position,
         RECORD_BYTES_MAX, RECORD_HEADER_BYTES, Record, Recovery, Salts, TornTail, Vote,
