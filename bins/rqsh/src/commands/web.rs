@@ -2,6 +2,7 @@
 
 use std::{
     env,
+    path::Path,
     process::{Command, Stdio},
     thread,
 };
@@ -39,7 +40,7 @@ pub(super) fn web(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fa
     print(format!("Opening the web console at {url}\n").as_bytes())?;
     let program = env::var("BROWSER").ok().filter(|program| !program.is_empty());
     let program = program.as_deref().unwrap_or(OPENER);
-    let mut command = Command::new(program);
+    let mut command = browser_command(program);
     match command.arg(&url).stdin(Stdio::null()).stdout(Stdio::null()).spawn() {
         // A browser may run for longer than the shell.
         Ok(mut browser) => drop(thread::Builder::new().spawn(move || browser.wait())),
@@ -50,6 +51,19 @@ pub(super) fn web(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fa
         }
     }
     Ok(())
+}
+
+/// The command that starts a browser, to which the URL must be added.
+fn browser_command(browser: &str) -> Command {
+    let has_arguments = browser.contains(char::is_whitespace) && !Path::new(browser).is_file();
+    if !has_arguments {
+        return Command::new(browser);
+    }
+
+    // As for `$EDITOR`, `sh` splits the words and removes their quotes.
+    let mut command = Command::new("sh");
+    command.args(["-c", &format!("{browser} \"$1\""), "sh"]);
+    command
 }
 
 /// Replaces a wildcard address, which browsers refuse, by `localhost`.

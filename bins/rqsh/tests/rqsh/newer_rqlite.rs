@@ -89,6 +89,10 @@ fn web_opens_the_console_without_the_credentials() {
     assert_eq!(ended.code, Some(0), "{ended:?}");
     assert_eq!(fs::read_to_string(home.path().join("opened")).unwrap().trim(), url);
 
+    let ended = open(&format!("'{}' --new-tab", browser.display()));
+    let arguments = fs::read_to_string(home.path().join("opened")).unwrap();
+    assert_eq!(arguments.trim(), format!("--new-tab {url}"), "{ended:?}");
+
     let ended = open("absent-browser");
     assert!(ended.code == Some(0) && ended.stdout.contains(&url), "{ended:?}");
     assert!(ended.stderr.contains("cannot start absent-browser"), "{ended:?}");
