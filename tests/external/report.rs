@@ -49,7 +49,10 @@ fn an_election_is_explained_by_the_stalled_disk_of_the_leader() {
     let disks = [(); 3].map(|()| Disk::create(DISK_BYTES).unwrap());
     let directories = disks.iter().map(|disk| disk.path().join("data")).collect();
     let builder = Cluster::builder(3).directories(directories).flags([SHORT_ELECTION_TIMEOUT]);
-    let cluster = builder.errors_expected().start();
+    let mut cluster = builder.errors_expected().start();
+    // A disk that stalls while a change of the membership is being stored blocks the whole node.
+    cluster.node(0).execute(r#"["CREATE TABLE settled (a)"]"#);
+    cluster.wait_settled();
     let leader = cluster.wait_leader();
     let cause = format!("because the disk of {} stalled", Cluster::id(leader));
 

@@ -164,9 +164,9 @@ impl Journal {
         self.omitted_events = self.omitted_events.saturating_add(count);
     }
 
-    /// Records the membership, if it has changed.
+    /// Records the membership, if it has changed. A node that has not joined yet knows no voters.
     pub fn set_membership(&mut self, now: i64, membership: Membership) {
-        if membership != self.header.membership {
+        if !membership.voters.is_empty() && membership != self.header.membership {
             self.header.membership = membership.clone();
             self.add_event(now, Event::Members(membership), Names::default());
         }
