@@ -60,8 +60,13 @@ fn an_election_is_explained_by_the_stalled_disk_of_the_leader() {
     let frozen = disks[leader].freeze().unwrap();
     let mut client =
         Caller::new(vec![cluster.http_addr(leader).to_owned()], 0, Duration::from_secs(1));
-    client.call(&Request::post("/db/execute", r#"["CREATE TABLE t (a)"]"#));
-    let other = cluster.node((leader + 1) % 3);
+    let others = [(leader + 1) % 3, (leader + 2) % 3];
+    wait_until("another node leads", || {
+        // A strong read needs the log, whose write then stalls.
+        client.call(&Request::post("/db/query?level=strong", r#"["SELECT 1"]"#));
+        cluster.leader_among(&others).is_some()
+    });
+    let other = cluster.node(others[0]);
     report(other, |it| it.contains(&cause) && it.contains("completed no write to the log"));
 
     drop(frozen);

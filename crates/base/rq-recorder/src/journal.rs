@@ -196,7 +196,10 @@ impl Journal {
 
     /// Records the end of the conditions that have been absent since `cutoff` or longer.
     fn end_conditions(&mut self, cutoff: i64) -> bool {
-        let has_ended = |it: &mut ActiveCondition| it.absent_since.is_some_and(|at| at <= cutoff);
+        // Two elections in a row must not read as one time without a leader.
+        let has_ended = |it: &mut ActiveCondition| {
+            it.absent_since.is_some_and(|at| at <= cutoff || it.condition == Condition::NoLeader)
+        };
         let ended: Vec<_> = self.conditions.extract_if(.., has_ended).collect();
         for ActiveCondition { condition, absent_since, .. } in &ended {
             let event = Event::End { condition: condition.clone() };
