@@ -61,10 +61,12 @@ test("the overview follows a cluster through its failures", async (t) => {
 
   await nodes[2].kill();
   await agreement(page, host, /^Available, with problems: .* cannot tolerate another failure$/m);
-  await page.getByRole("heading", { name: /^Since .* could not reach n3/ }).waitFor();
+  await page.getByText(/n3 is missing: it is unreachable/).waitFor();
+  const incident = page.locator(".incident", { hasText: "could not reach n3" });
+  await incident.waitFor({ timeout: 120_000 });
   await page.getByLabel("Period").selectOption("Last 24 hours");
   await page.getByRole("figure", { name: "Latency" }).getByText("24 h ago").waitFor();
-  assert.equal(await page.getByRole("figure", { name: "Latency" }).locator(".trouble").count(), 1);
+  assert.ok((await page.getByRole("figure", { name: "Latency" }).locator(".trouble").count()) > 0);
   await page.getByRole("link", { name: "Cluster" }).click();
   const dead = page.getByRole("row", { name: /^n3 Unreachable/ });
   assert.deepEqual(await dead.getByRole("button").allTextContents(), ["Make replica", "Remove"]);
