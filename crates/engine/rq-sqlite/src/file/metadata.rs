@@ -76,7 +76,10 @@ impl SmallFile for PathBuf {
 #[derive(Clone, Debug)]
 pub(crate) struct Metadata {
     file: Arc<dyn SmallFile>,
+    /// Never locked during I/O, because async tasks read it, and a disk can stall.
     content: Arc<Mutex<Content>>,
+    /// Held for the whole of each change of the content.
+    changing: Arc<Mutex<()>>,
     /// The zone that the connections use now. The writer keeps it equal to that of its last entry.
     pub(crate) local_time: Arc<LocalTime>,
 }
@@ -177,7 +180,12 @@ impl Metadata {
             return Err(OpenError::NewerRules { path, found, known: NEWEST_RULES, program });
         }
         let content = Arc::new(Mutex::new(content));
-        Ok(Self { file: Arc::clone(file), content, local_time: Arc::default() })
+        Ok(Self {
+            file: Arc::clone(file),
+            content,
+            changing: Arc::default(),
+            local_time: Arc::default(),
+        })
     }
 
     /// Empty metadata, for a database that applies no entries, and so has the zone of the machine. The file
@@ -185,7 +193,12 @@ impl Metadata {
     pub(crate) fn none(file: &Arc<dyn SmallFile>) -> Self {
         let local_time = Arc::new(LocalTime::default());
         local_time.set_zone(Zone::of_machine());
-        Self { file: Arc::clone(file), content: Arc::default(), local_time }
+        Self {
+            file: Arc::clone(file),
+            content: Arc::default(),
+            changing: Arc::default(),
+            local_time,
+        }
     }
 
     /// Whether the file was written once, and has been deleted since.
@@ -445,13 +458,14 @@ impl Metadata {
 
     /// Drops records older than the durable part of the database.
     pub(crate) fn forget_before(&self, durable: u64) {
+        let changing = lock(&self.changing);
         let mut content = self.content();
         let old = content.stretches.iter().skip(1).take_while(|next| next.from <= durable).count();
         // Written to the file only with the next change.
         content.stretches.drain(..old);
         content.skips.trim(durable);
         let is_done = content.vacuum.is_some_and(|vacuum| vacuum.index <= durable);
-        drop(content);
+        drop((content, changing));
         if is_done {
             // If this fails, the next call tries again.
             drop(self.set_vacuum(None));
@@ -459,14 +473,16 @@ impl Metadata {
     }
 
     fn change(&self, change: impl FnOnce(&mut Content)) -> io::Result<()> {
-        let mut content = self.content();
-        let mut new = content.clone();
+        let _changing = lock(&self.changing);
+        let mut new = self.content().clone();
         change(&mut new);
-        if new != *content {
-            env!("CARGO_PKG_VERSION").clone_into(&mut new.program);
-            self.file.replace(&serde_json::to_vec(&new)?)?;
-            *content = new;
+        if new == *self.content() {
+            return Ok(());
         }
+
+        env!("CARGO_PKG_VERSION").clone_into(&mut new.program);
+        self.file.replace(&serde_json::to_vec(&new)?)?;
+        *self.content() = new;
         Ok(())
     }
 

@@ -87,3 +87,33 @@ fn a_failed_write_leaves_the_metadata_unchanged() {
     metadata.begin(id(2, 2), None, None, 7).unwrap();
     assert_eq!(metadata.state(2).applied, Some(id(2, 2)));
 }
+
+/// A file whose replacement waits twice at a barrier.
+#[derive(Debug)]
+struct StalledFile(std::sync::Barrier);
+
+impl SmallFile for StalledFile {
+    fn read(&self) -> io::Result<Option<Vec<u8>>> {
+        Ok(None)
+    }
+
+    fn replace(&self, _: &[u8]) -> io::Result<()> {
+        self.0.wait();
+        self.0.wait();
+        Ok(())
+    }
+}
+
+#[test]
+fn a_stalled_disk_does_not_block_readers() {
+    let file = Arc::new(StalledFile(std::sync::Barrier::new(2)));
+    let metadata = Metadata::none(&(Arc::clone(&file) as _));
+    std::thread::scope(|scope| {
+        scope.spawn(|| metadata.finish_replacement(7).unwrap());
+        file.0.wait();
+        let seen = metadata.content.try_lock().map(|content| content.file).ok();
+        file.0.wait();
+        assert_eq!(seen, Some(0), "readers get what is durable, without waiting");
+    });
+    assert_eq!(metadata.file(), 7);
+}
