@@ -35,6 +35,20 @@ const BEFORE_NAMES: &[&str] = &[
 const AFTER_STRINGS: &[&str] =
     &["AND", "OR", "AS", "FROM", "WHERE", "THEN", "ELSE", "END", "WHEN", "ORDER", "GROUP", "LIMIT"];
 
+/// The keywords that can follow `DEFAULT`.
+const AFTER_DEFAULT: &[&str] = &[
+    "VALUES",
+    "NULL",
+    "TRUE",
+    "FALSE",
+    "CURRENT_TIME",
+    "CURRENT_DATE",
+    "CURRENT_TIMESTAMP",
+    "ON",
+    "DEFERRABLE",
+    "NOT",
+];
+
 /// The part of a statement that is being read, at one level of parentheses.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Clause {
@@ -168,6 +182,10 @@ fn is_value(
         TokenKind::Word | TokenKind::Quoted if clause == Clause::Savepoint => {
             !is_any(Some(token), &["TRANSACTION", "TO", "SAVEPOINT"])
         }
+        // SQLite reads any other name after the DEFAULT of a column as a string.
+        TokenKind::Word | TokenKind::Quoted if is_any(previous, &["DEFAULT"]) => {
+            !is_any(Some(token), AFTER_DEFAULT)
+        }
         TokenKind::Quoted
             if token.text.starts_with('"') && !has_place_of_name(tokens, position) =>
         {
@@ -235,6 +253,10 @@ mod tests {
                 "INSERT INTO t VALUES (?), (?, NULL, ?)",
             ),
             ("INSERT INTO t VALUES (1, 2), (3, 4),(5, 6), (7, 8)", "INSERT INTO t VALUES (?), (?)"),
+            (
+                "CREATE TABLE t (a DEFAULT secret, b DEFAULT NULL)",
+                "CREATE TABLE t (a DEFAULT ?, b DEFAULT NULL)",
+            ),
             ("SELECT 1 WHERE a IN (1,2 , 3)", "SELECT ? WHERE a IN (?)"),
             (r#"INSERT INTO "t" VALUES ("Ada", "x")"#, r#"INSERT INTO "t" VALUES (?)"#),
             (r#"SELECT "a" FROM t WHERE b = "x""#, r#"SELECT "a" FROM t WHERE b = ?"#),
