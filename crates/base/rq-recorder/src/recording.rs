@@ -1,6 +1,6 @@
 //! What one node has recorded about a period: the response of `GET /recorder`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -84,6 +84,8 @@ pub struct Recording {
     pub node: String,
     /// The cluster and its members, as the node last knew them in the period.
     pub membership: Membership,
+    /// The members before each change of the membership in the period. Some may have left since.
+    pub earlier_members: BTreeSet<String>,
     /// The period.
     pub period: Period,
     /// The times for which the node has no records.

@@ -83,9 +83,13 @@ impl Report {
 
 /// Adds the members that the recordings name, but that have none themselves.
 fn add_absent_members(members: &mut Vec<MemberRecords>) {
-    let memberships = members.iter().filter_map(|it| Some(&it.recording.as_ref()?.membership));
-    let named: Vec<_> =
-        memberships.flat_map(|it| it.voters.iter().chain(&it.replicas)).cloned().collect();
+    let mut named = Vec::new();
+    for recording in members.iter().filter_map(|member| member.recording.as_ref()) {
+        let Recording { membership, earlier_members, .. } = recording;
+        named.extend(
+            membership.voters.iter().chain(&membership.replicas).chain(earlier_members).cloned(),
+        );
+    }
     for id in named {
         if members.iter().all(|member| member.id != id) {
             members.push(MemberRecords::new(id, Err("its records were not read".to_owned())));

@@ -4,8 +4,8 @@ use rq_health::ImpairmentKind;
 use rq_history::frame;
 
 use crate::{
-    Blocker, Cause, Condition, Ending, Event, FilePair, GapReason, Journal, MemberRecords, Names,
-    Period, Reader, Recording, Report, SchemaAction, ShapeTotals, Usage, Wait,
+    Blocker, Cause, Condition, Ending, Event, FilePair, GapReason, Journal, MemberRecords,
+    Membership, Names, Period, Reader, Recording, Report, SchemaAction, ShapeTotals, Usage, Wait,
     format::{self, Header},
     series::Measurement,
 };
@@ -250,6 +250,63 @@ fn a_broken_link_is_an_incident_unless_its_member_was_shut_down() {
         Period::between(HOUR + SECOND, HOUR + 3 * MINUTE + SECOND)
     );
     assert_eq!(report.gaps[0].text, "b has no records: it was shut down");
+}
+
+#[test]
+fn a_link_that_breaks_soon_after_a_restart_is_an_incident() {
+    let [mut one, mut other] = ["a", "b"].map(|id| Node::start(id, 0, "boot"));
+    one.run(10 * MINUTE + 25 * SECOND).suffer(link_to("b"), 20 * SECOND).run(HOUR);
+    other
+        .run(10 * MINUTE)
+        .emit(Event::Stop { is_failure: false })
+        .restart(SECOND, "boot")
+        .run(HOUR);
+    assert_eq!(summaries(&report(&[&one, &other])), ["a could not reach b"]);
+}
+
+#[test]
+fn an_upgrade_from_a_release_without_records_is_a_gap_and_no_incident() {
+    let mut upgraded = Node::start("a", 0, "boot");
+    upgraded
+        .run(10 * MINUTE)
+        .emit(elected(8, "a", "b"))
+        .suffer(link_to("b"), 20 * SECOND)
+        .run(HOUR);
+    let mut last = Node::start("b", 10 * MINUTE + 20 * SECOND, "boot");
+    last.emit(elected(8, "a", "b")).run(HOUR);
+
+    let report = report(&[&upgraded, &last]);
+    assert_eq!(summaries(&report), [""; 0]);
+    assert!(report.events.iter().any(|line| line.text.ends_with("before the records of b begin")));
+    assert_eq!(report.gaps.len(), 1);
+}
+
+#[test]
+fn an_outage_is_an_incident_even_if_no_request_fails() {
+    let mut node = Node::start("a", 0, "boot");
+    node.suffer(Condition::NoLeader, MINUTE).run(10 * MINUTE);
+    node.suffer(Condition::NoLeader, 10 * SECOND).emit(Event::Pause { duration_ms: 3000 });
+    node.run(10 * MINUTE).suffer(Condition::NoLeader, MINUTE).run(10 * MINUTE);
+    node.emit(Event::Pause { duration_ms: 20_000 }).run(MINUTE);
+    assert_eq!(
+        summaries(&report(&[&node])),
+        ["a knew no leader", "the process of a did not run for 20.0 s"]
+    );
+}
+
+#[test]
+fn a_member_that_was_removed_during_the_period_is_missing() {
+    let of = |ids: &[&str]| Membership {
+        voters: ids.iter().map(|id| (*id).to_owned()).collect(),
+        ..Membership::default()
+    };
+    let mut node = Node::start("a", 0, "boot");
+    node.journal.set_membership(0, of(&["a", "b"]));
+    node.run(HOUR).journal.set_membership(HOUR, of(&["a"]));
+    assert_eq!(report(&[node.run(HOUR)]).gaps[0].text, "b is missing: its records were not read");
+
+    let later = read(&node.files(), Period::between(HOUR + MINUTE, 2 * HOUR));
+    assert!(!later.earlier_members.contains("b"));
 }
 
 #[test]

@@ -193,7 +193,7 @@ fn impairment(kind: ImpairmentKind) -> &'static str {
         ImpairmentKind::LogWaits => "had no disk space for its log",
         ImpairmentKind::LogHangs => "was out of service because of its stalled disk",
         ImpairmentKind::ApplyStalled => "could not apply an entry",
-        ImpairmentKind::SlowEntry => "was running a long write",
+        ImpairmentKind::SlowEntry => "took a long time to apply one write",
         ImpairmentKind::Overloaded => "was overloaded",
         ImpairmentKind::LogGrows => "could not purge its log",
         ImpairmentKind::Removed => "had been removed from the cluster",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Fact, Line, Rank};
-use crate::{Cause, Condition, Event, GapReason, Period, Recording, wording};
+use crate::{Cause, Condition, Event, Gap, GapReason, Period, Recording, wording};
 
 /// What the old leader has recorded within this time of an election can explain it.
 const CAUSE_MS: i64 = 30_000;
@@ -90,11 +90,24 @@ impl Election<'_> {
         {
             return Fact::plain(line(format!("{change}, after {old} shut down")));
         }
+        let precedes_records =
+            |gap: &Gap| gap.reason == GapReason::BeforeRecords && gap.period.overlaps(around);
         let (text, rank) = match preceding_trouble(recording, around) {
             Some(trouble) => (format!("{change}, after {trouble}"), Rank::ExplainedElection),
+            // The rolling upgrade to the first release with a recorder looks like this.
+            None if recording.gaps.iter().any(precedes_records) && self.is_first_for(recording) => {
+                return Fact::plain(line(format!("{change}, before the records of {old} begin")));
+            }
             None => (format!("{change}; cause unknown"), Rank::UnexplainedElection),
         };
         Fact::trouble(line(text), rank, format!("check the host and the network of {old}"))
+    }
+
+    /// Whether the records of a member show no earlier term than that of this election.
+    fn is_first_for(&self, member: &Recording) -> bool {
+        let is_earlier =
+            |event: &Event| matches!(event, Event::Leader { term, .. } if *term < self.term);
+        !member.events.iter().any(|timed| is_earlier(&timed.event))
     }
 
     /// The reason for which the old leader last tried to give way.

@@ -9,12 +9,16 @@ use crate::{
     Condition, Event, Failures, Gap, GapReason, Period, Recording, Span, TimedEvent, wording,
 };
 
-/// Writes that have waited for longer than this make an incident.
+/// Writes that have waited for longer than this make an incident, and so does such a pause of a process.
 const LONG_WAIT_MS: i64 = 5000;
 /// A shorter time without a leader is an ordinary part of a start or an election.
 const LEADERLESS_MS: i64 = 5000;
+/// A longer time without a leader makes an incident.
+const OUTAGE_MS: i64 = 15_000;
 /// How long the links to a member may be broken before its shutdown and after its start.
 const RESTART_MARGIN_MS: i64 = 60_000;
+/// A condition that a node notices within this time of a start may result from that start.
+const START_MARGIN_MS: i64 = 10_000;
 
 /// The facts of all members, apart from their elections.
 pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
@@ -22,7 +26,8 @@ pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
     for recording in recordings {
         let node = &recording.node;
         facts.extend(recording.gaps.iter().filter_map(|gap| of_gap(node, gap)));
-        facts.extend(recording.spans.iter().filter_map(|span| of_span(node, span, recordings)));
+        facts
+            .extend(recording.spans.iter().filter_map(|span| of_span(recording, span, recordings)));
         facts.extend(recording.failures.iter().map(|failures| of_failures(node, failures)));
     }
 
@@ -68,7 +73,8 @@ fn of_gap(node: &str, gap: &Gap) -> Option<Fact> {
     Some(Fact::trouble(Line { details, ..Line::during(period, text) }, Rank::AbruptEnd, advice))
 }
 
-fn of_span(node: &str, span: &Span, recordings: &[&Recording]) -> Option<Fact> {
+fn of_span(recording: &Recording, span: &Span, recordings: &[&Recording]) -> Option<Fact> {
+    let node = &recording.node;
     let mut line = Line::during(span.period, wording::condition(node, &span.condition));
     if span.is_ongoing {
         line.details.push("this has not ended".to_owned());
@@ -78,11 +84,21 @@ fn of_span(node: &str, span: &Span, recordings: &[&Recording]) -> Option<Fact> {
     let free_space = "free disk space: rqctl runbook full-disk".to_owned();
     let (rank, advice) = match &span.condition {
         Condition::NoLeader if span.duration_ms <= LEADERLESS_MS => return None,
-        Condition::NoLeader | Condition::ClockSkew { .. } => return Some(Fact::plain(line)),
-        Condition::LinkBroken { member } if was_shut_down(recordings, member, span.period) => {
-            return None;
+        // A node that has just started may have to wait for the others.
+        Condition::NoLeader if span.duration_ms > OUTAGE_MS && !follows_start(recording, span) => {
+            (Rank::FailedRequests, "check whether a majority of the voters was running".to_owned())
         }
+        Condition::NoLeader | Condition::ClockSkew { .. } => return Some(Fact::plain(line)),
         Condition::LinkBroken { member } => {
+            let lies_in = |reason| lies_in_gap(recordings, member, reason, span.period);
+            if lies_in(GapReason::Stopped) {
+                return None;
+            }
+            // The member may have been restarted for its upgrade to the first release with a recorder.
+            if lies_in(GapReason::BeforeRecords) {
+                return Some(Fact::plain(line));
+            }
+            line.details.push("it began some seconds before it was noticed".to_owned());
             (Rank::BrokenLink, format!("check whether {member} was running, and its network"))
         }
         Condition::DiskStalled => (Rank::Impairment, check_disk),
@@ -100,7 +116,8 @@ fn of_span(node: &str, span: &Span, recordings: &[&Recording]) -> Option<Fact> {
             ImpairmentKind::DiskFull | ImpairmentKind::LogWaits => (Rank::FullDisk, free_space),
             ImpairmentKind::LogHangs => (Rank::LongWrite, check_disk),
             ImpairmentKind::SlowEntry => {
-                (Rank::LongWrite, "see rqctl manual large-tables".to_owned())
+                let advice = "if the write was large, see rqctl manual large-tables; otherwise";
+                (Rank::LongWrite, format!("{advice} {check_disk}"))
             }
             ImpairmentKind::Overloaded => (
                 Rank::Overload,
@@ -118,20 +135,37 @@ fn of_span(node: &str, span: &Span, recordings: &[&Recording]) -> Option<Fact> {
     Some(fact)
 }
 
-/// Whether a member was shut down for all of a period, give or take the time of a restart.
-fn was_shut_down(recordings: &[&Recording], member: &str, period: Period) -> bool {
+/// Whether a condition has applied since the start of a process.
+fn follows_start(recording: &Recording, span: &Span) -> bool {
+    let beginning = Period::between(span.period.since_ms, span.period.since_ms);
+    recording.events.iter().any(|timed| {
+        matches!(timed.event, Event::Start { .. })
+            && beginning.widened(START_MARGIN_MS).contains(timed.time_ms)
+    })
+}
+
+/// Whether a member has a gap with this reason for all of a period, give or take the time of a restart.
+fn lies_in_gap(recordings: &[&Recording], member: &str, reason: GapReason, period: Period) -> bool {
     let gaps = recordings.iter().filter(|it| it.node == member).flat_map(|it| &it.gaps);
-    let stops = gaps.filter(|gap| gap.reason == GapReason::Stopped);
 
     // A member that restarts several times in a row may never be reached in between.
     let mut downtimes: Vec<Period> = Vec::new();
-    for downtime in stops.map(|gap| gap.period.widened(RESTART_MARGIN_MS)) {
+    for gap in gaps.filter(|gap| gap.reason == reason) {
         match downtimes.last_mut() {
-            Some(last) if last.overlaps(downtime) => *last = last.joined(downtime),
-            _ => downtimes.push(downtime),
+            Some(last) if last.widened(2 * RESTART_MARGIN_MS).overlaps(gap.period) => {
+                *last = last.joined(gap.period);
+            }
+            _ => downtimes.push(gap.period),
         }
     }
-    downtimes.iter().any(|it| it.contains(period.since_ms) && it.contains(period.until_ms))
+
+    // A link that breaks after the member has returned has another cause.
+    downtimes.iter().any(|downtime| {
+        let around = downtime.widened(RESTART_MARGIN_MS);
+        around.contains(period.since_ms)
+            && around.contains(period.until_ms)
+            && period.since_ms <= downtime.until_ms.saturating_add(START_MARGIN_MS)
+    })
 }
 
 fn of_failures(node: &str, failures: &Failures) -> Fact {
@@ -153,6 +187,10 @@ fn of_event(node: &str, timed: &TimedEvent) -> Option<Fact> {
         }
         Event::Task { succeeded: false, .. } => {
             Fact::trouble(Line::at(timed.time_ms, text), Rank::FailedRequests, read_log())
+        }
+        Event::Pause { duration_ms } if *duration_ms > LONG_WAIT_MS => {
+            let advice = format!("check whether the host of {node} was suspended, or was swapping");
+            Fact::trouble(Line::during(ending_now(*duration_ms), text), Rank::Impairment, advice)
         }
         Event::Pause { duration_ms } => Fact::plain(Line::during(ending_now(*duration_ms), text)),
         Event::SlowStatement { duration_ms } => {

@@ -10,7 +10,7 @@ use self::{
     statements::{Costs, ShapeHistories},
 };
 use crate::{
-    Condition, Event, Gap, GapReason, Names, Period, Recording, Span, TimedEvent,
+    Condition, Event, Gap, GapReason, Membership, Names, Period, Recording, Span, TimedEvent,
     format::{Header, Record, Records, Statements, Texts},
 };
 
@@ -170,7 +170,7 @@ impl Reader {
         let time_ms = header.wall_time(uptime_ms);
         self.recording.node.clone_from(&header.node);
         if !header.membership.voters.is_empty() && time_ms <= self.recording.period.until_ms {
-            self.recording.membership = header.membership.clone();
+            self.set_membership(time_ms, header.membership.clone());
         }
 
         let mut open_spans = Vec::new();
@@ -213,6 +213,17 @@ impl Reader {
             self.begin_span(&mut process, condition, since);
         }
         process
+    }
+
+    fn set_membership(&mut self, time_ms: i64, membership: Membership) {
+        let earlier = std::mem::replace(&mut self.recording.membership, membership);
+        if self.recording.period.contains(time_ms)
+            && earlier.cluster == self.recording.membership.cluster
+        {
+            self.recording
+                .earlier_members
+                .extend(earlier.voters.into_iter().chain(earlier.replicas));
+        }
     }
 
     /// Moves on to the time of a record: notices a gap, and extends the open spans.
@@ -267,7 +278,7 @@ impl Reader {
             // A process has learned what its predecessor knew.
             Event::Members(membership) if *membership == self.recording.membership => return,
             Event::Members(membership) if timed.time_ms <= self.recording.period.until_ms => {
-                self.recording.membership = membership.clone();
+                self.set_membership(timed.time_ms, membership.clone());
             }
             Event::SchemaChange { proposed_ms, .. } => {
                 let applied_ms = std::mem::replace(&mut timed.time_ms, *proposed_ms);

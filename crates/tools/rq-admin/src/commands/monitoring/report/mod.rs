@@ -79,7 +79,11 @@ fn period(args: &cli::Report, now: Timestamp) -> Result<Period, Failure> {
     let since_ms = at_ms.map(|at_ms| at_ms - AT_MARGIN_MS).or(milliseconds(args.since));
     let since_ms = since_ms.unwrap_or(until_ms - DEFAULT_PERIOD_MS);
     if since_ms >= until_ms {
-        let message = "the period is empty: it must begin in the past, and before --until";
+        let message = if since_ms >= present_ms {
+            "the period is in the future; a time without a date means today"
+        } else {
+            "the period is empty: it must begin before --until"
+        };
         return Err(Failure::new(Exit::Usage, message));
     }
     Ok(Period { since_ms, until_ms })

@@ -46,6 +46,7 @@ fn interval(since_ms: i64, until_ms: i64) -> String {
     match (since.split_once(' '), until.split_once(' ')) {
         _ if since == until => since,
         (Some((first_day, _)), Some((day, end))) if first_day == day => format!("{since} to {end}"),
+        (Some(_), None) => format!("{since} to today {until}"),
         _ => format!("{since} to {until}"),
     }
 }
