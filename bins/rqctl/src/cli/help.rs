@@ -31,7 +31,7 @@ To get data back:
 /// The start of `rqctl -h`, which must fit one screen together with [`COMMON_TASKS`].
 const INTRODUCTION: &str = "\
 rqctl administers a cluster of rqd, the replicated SQLite server. rqsh is the SQL shell.
-It connects to localhost:4001, unless you pass --host or --profile.
+Usage: rqctl [OPTIONS] COMMAND. Without --host or --profile, it connects to localhost:4001.
 
 To start:
   Try rq              rqctl demo
