@@ -21,6 +21,9 @@ test("a script means what it means in sqlite3", async () => {
     // The console refuses a script that only changes a setting.
     if ((await page.locator("#results .problem").count()) === 0) assert.equal(state, result, `${sql}\n${shown}`);
     else
-      assert.ok((!isOrdinary || shown.includes("only for its request")) && safeStates.includes(state), `${sql}\n${shown}`);
+      assert.ok(
+        (!isOrdinary || shown.includes("only for its request")) && safeStates.includes(state),
+        `${sql}\n${shown}`,
+      );
   }
 });

@@ -153,7 +153,6 @@ fn name_of(value: &Parameter) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Value;
 
     #[test]
     fn parameters_are_numbered_as_in_sqlite() {
