@@ -59,23 +59,31 @@ fn expect_as_alone(node: &Node, desk: &Desk, flags: &str, script: &str) -> (i32,
 }
 
 #[test]
-fn inserts_share_a_request_whatever_their_tables() {
+fn only_inserts_for_one_table_share_a_request() {
     let (node, desk) = start(&[]);
     let others = "UPDATE t SET v = 'b' WHERE id = 1; UPDATE t SET v = 'c' WHERE id = 2;
-        INSERT INTO u VALUES (1); REPLACE INTO audit VALUES (0); INSERT INTO u VALUES (2); INSERT INTO u SELECT 3; INSERT INTO u SELECT 4;";
+        INSERT INTO u VALUES (1); INSERT INTO u VALUES (2); INSERT INTO u SELECT 3; INSERT INTO u SELECT 4;";
     fs::write(desk.path("s.sql"), inserts(0..1100) + others).unwrap();
     for command in ["rqsh -f s.sql", "rqsh -c '.read s.sql'", "rqsh < s.sql"] {
         node.execute(&json!([SCHEMA]).to_string());
         let before = requests(&node);
         desk.ok(command);
         assert_eq!(requests(&node) - before, 2 + 5, "{command}");
-        assert_eq!(node.value("SELECT count(*) FROM audit"), 1101);
+        assert_eq!(node.value("SELECT count(*) FROM audit"), 1100);
     }
     desk.expect(
         "rqctl history --limit 7 -o json",
         0,
         "INSERT INTO t (id, v) VALUES (1000, 'vacuum;');",
     );
+}
+
+#[test]
+fn an_insert_after_one_into_another_table_leaves_no_orphan() {
+    let (node, desk) = start(&[]);
+    let script = "INSERT INTO u VALUES (1);\nINSERT INTO t VALUES (1, 'a', 7);";
+    let (code, output, rows) = effect(&node, &desk, "", script);
+    assert!(code != 0 && rows.is_empty(), "{output}");
 }
 
 #[test]

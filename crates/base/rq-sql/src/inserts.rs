@@ -14,9 +14,10 @@ const BYTES_MAX: usize = 256 << 10;
 /// The functions whose values depend on the earlier statements of a request.
 const COUNTERS: [&str; 3] = ["last_insert_rowid", "changes", "total_changes"];
 
-/// Consecutive inserts, and how far they have been sent.
+/// Consecutive inserts that differ only in their columns and values, and how far they have been sent.
 #[derive(Debug, Default)]
 pub struct InsertRun {
+    shape: Vec<String>,
     /// The statements, each followed by a line feed.
     text: String,
     /// The offset of each of those line feeds.
@@ -28,11 +29,15 @@ pub struct InsertRun {
 }
 
 impl InsertRun {
-    /// Adds a statement. Returns `false` if it cannot share a request, or does not fit.
+    /// Adds a statement. Returns `false` if it cannot share a request, differs from the others, or does not fit.
     pub fn try_add(&mut self, sql: &str) -> bool {
-        let fits = self.ends.len() < STATEMENTS_MAX && self.text.len() + sql.len() <= BYTES_MAX;
-        if !(fits && can_share_request(sql)) {
+        if self.ends.len() == STATEMENTS_MAX || self.text.len() + sql.len() > BYTES_MAX {
             return false;
+        }
+        match shape(sql) {
+            Some(shape) if self.ends.is_empty() => self.shape = shape,
+            Some(shape) if shape == self.shape => {}
+            _ => return false,
         }
 
         self.text.push_str(sql);
@@ -79,37 +84,42 @@ impl InsertRun {
     }
 }
 
-/// Whether a statement is an `INSERT … VALUES` that has the same effect after others in a string.
-fn can_share_request(sql: &str) -> bool {
+/// The words of an `INSERT … VALUES` other than its columns and rows, in lower case. Statements with
+/// equal words need the same permissions and settings. `None` if the statement needs its own request.
+fn shape(sql: &str) -> Option<Vec<String>> {
     let mut words = tokens(sql).filter(Token::is_significant).peekable();
-    let is_insert = words.peek().is_some_and(|it| it.is_word("insert") || it.is_word("replace"));
+    words.peek().filter(|verb| verb.is_word("insert") || verb.is_word("replace"))?;
     // SQLite ignores all text after a NUL, which would include the following statements.
-    if !is_insert || sql.contains('\0') {
-        return false;
+    if sql.contains('\0') {
+        return None;
     }
 
+    let mut shape = Vec::new();
     let mut depth = 0_usize;
     let mut has_values = false;
+    let mut is_after_rows = false;
     while let Some(token) = words.next() {
         let is_call = words.peek().is_some_and(|next| next.kind == TokenKind::OpenParenthesis);
         if needs_own_request(token, is_call) {
-            return false;
+            return None;
         }
         match token.kind {
-            TokenKind::Semicolon => return has_values && token.start + 1 == sql.len(),
+            TokenKind::Semicolon => {
+                let is_internal = shape.iter().any(|word: &String| word.starts_with("sqlite_"));
+                return (has_values && !is_internal && token.start + 1 == sql.len())
+                    .then_some(shape);
+            }
             TokenKind::OpenParenthesis => depth += 1,
-            TokenKind::CloseParenthesis if depth == 0 => return false,
-            TokenKind::CloseParenthesis => depth -= 1,
-            _ if has_values || depth > 0 => {}
-            _ if token.name().is_some_and(|name| is_internal_table(&name)) => return false,
-            _ => has_values = token.is_word("values"),
+            TokenKind::CloseParenthesis => depth = depth.checked_sub(1)?,
+            _ if !is_after_rows && (depth > 0 || token.text == ",") => {}
+            _ => {
+                is_after_rows = has_values;
+                has_values |= token.is_word("values");
+                shape.push(token.name().unwrap_or(token.text.into()).to_ascii_lowercase());
+            }
         }
     }
-    false
-}
-
-fn is_internal_table(name: &str) -> bool {
-    name.get(..7).is_some_and(|prefix| prefix.eq_ignore_ascii_case("sqlite_"))
+    None
 }
 
 /// Whether a token makes its statement read tables, return rows, or depend on its request.
@@ -128,15 +138,20 @@ mod tests {
     const INSERT: &str = "INSERT INTO t VALUES (1);";
 
     #[test]
-    fn only_plain_inserts_share_a_run() {
-        let mut run = InsertRun::default();
-        for sql in [
-            "insert /* c */ into \"T\" (a, changes) values (1, 'select;'), (x'00', abs(-1));",
-            "INSERT INTO u VALUES ('sqlite_');",
-            "INSERT OR REPLACE INTO t VALUES (1);",
-            "INSERT INTO t VALUES (1) ON CONFLICT DO UPDATE SET a = 1;",
+    fn only_plain_inserts_of_one_form_share_a_run() {
+        for (sql, expected) in [
+            (
+                "insert /* c */ into \"T\" (a, changes) values (1, 'select;'), (x'00', abs(-1));",
+                true,
+            ),
+            ("INSERT INTO u VALUES (1);", false),
+            ("INSERT OR REPLACE INTO t VALUES (1);", false),
+            ("INSERT INTO t VALUES (1) ON CONFLICT DO UPDATE SET a = 1;", false),
         ] {
-            assert!(run.try_add(sql), "{sql}");
+            let mut run = InsertRun::default();
+            assert!(run.try_add(INSERT));
+            assert_eq!(run.try_add(sql), expected, "{sql}");
+            assert!(InsertRun::default().try_add(sql), "{sql}");
         }
         for sql in [
             "INSERT INTO t VALUES (1) -- ;",
