@@ -250,3 +250,19 @@ fn a_dump_that_writes_the_tables_of_a_search_index_is_restored_and_loaded() {
         assert_eq!(node.value("SELECT body FROM f('hello')"), "hello", "{command}");
     }
 }
+
+#[test]
+fn a_load_on_a_copy_may_commit_a_child_before_its_deferred_parent() {
+    let node = Node::start();
+    let mut desk = Desk::new();
+    desk.connect(&node);
+    node.execute(r#"["CREATE TABLE p (id PRIMARY KEY)", "CREATE TABLE c (p REFERENCES p DEFERRABLE INITIALLY DEFERRED)"]"#);
+    for (parent, children) in [(2, 0), (1, 1)] {
+        let script = format!(
+            "VACUUM; BEGIN; INSERT INTO c VALUES (1); COMMIT; INSERT INTO p VALUES ({parent});"
+        );
+        fs::write(desk.path("s.sql"), script).unwrap();
+        let (_, output) = desk.run("rqctl load s.sql");
+        assert_eq!(node.value("SELECT count(*) FROM c"), children, "{output}");
+    }
+}

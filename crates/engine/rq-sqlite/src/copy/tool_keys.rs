@@ -4,6 +4,7 @@
 //! checks, and the script fails at its end if it has left a new orphan. A drop is checked in the same way.
 
 use rq_sql::{
+    classify::begins_with,
     foreign_keys::{ENFORCE, OrphanCount, TableRemoval, drop_exception_length},
     sqlite_messages::is_missing_parent,
 };
@@ -17,6 +18,10 @@ use crate::{
     apply::foreign_keys::{query_texts, skip_checks},
     error::SqliteError,
 };
+
+/// Returns a row if a table may have a deferred foreign key.
+const DEFERRED_KEY: &str =
+    "SELECT name FROM main.sqlite_schema WHERE type = 'table' AND sql LIKE '%deferred%' LIMIT 1";
 
 /// The enforcement that a tool has turned on.
 pub(super) struct ToolKeys {
@@ -61,6 +66,16 @@ impl ToolKeys {
         statement: &str,
         line: usize,
     ) -> Result<(), SqliteError> {
+        // A deferred key fails only at the COMMIT, when the statement that caused it cannot be repeated.
+        if !self.skips_checks
+            && begins_with(statement, &["begin", "savepoint"])
+            && !query_texts(connection, DEFERRED_KEY)?.is_empty()
+        {
+            self.count_orphans(connection, statement, line)?;
+            self.skips_checks = true;
+            skip_checks(connection, true);
+        }
+
         let removal = TableRemoval::parse(statement);
         let is_exempt = self.has_drop_exception && removal.is_some();
         if is_exempt {
