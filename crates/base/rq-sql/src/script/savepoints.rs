@@ -86,7 +86,7 @@ impl Savepoints {
     /// Follows a statement, and returns the statements that have its effect within a larger transaction.
     /// Returns `None` for one that is [misplaced](Transition::Misplaced), which must not be run there.
     pub fn enclose<'a>(&mut self, sql: &'a str) -> Option<Vec<&'a str>> {
-        // A script that was copied from the history has savepoints with the name of ours, which they hide.
+        // A script that was copied from the history reuses the name of our own savepoint, and so hides that savepoint.
         let kind = kind(sql);
         let names = self.open.iter().filter_map(|(name, ())| name.as_deref());
         let namesakes = names.filter(|name| name.eq_ignore_ascii_case(OWN_TRANSACTION)).count();
