@@ -195,12 +195,13 @@ impl HiddenLineDetector {
 
     /// Reads the next chunk, and returns whether a comment hides text in it.
     pub fn finds_in(&mut self, chunk: &[u8]) -> bool {
-        let mut rest = chunk;
+        let (mut position, mut examined) = (0, 0);
         loop {
-            if let Lexical::Quoted(end) = self.automaton.lexical {
-                rest = &rest[memchr::memchr(end, rest).unwrap_or(rest.len())..];
+            if self.automaton.lexical != Lexical::Line {
+                position = self.automaton.skip(chunk, position, &mut examined);
             }
-            let Some(&byte) = rest.split_off_first() else { return false };
+            let Some(&byte) = chunk.get(position) else { return false };
+            position += 1;
 
             if self.automaton.lexical != Lexical::Line || self.automaton.is_create {
                 self.is_after_return = false;
@@ -286,6 +287,16 @@ enum Grammar {
 /// The longest word the automaton must recognise, and one byte to tell longer words apart.
 const WORD_BYTES: usize = "temporary".len() + 1;
 
+/// The bytes that can end a statement, or begin a token that may contain a `;`.
+const IS_SPECIAL: [bool; 256] = {
+    let (mut table, mut rest) = ([false; 256], b";'\"`[-/$@:#".as_slice());
+    while let [byte, others @ ..] = rest {
+        table[*byte as usize] = true;
+        rest = others;
+    }
+    table
+};
+
 #[derive(Clone, Debug)]
 struct Automaton {
     lexical: Lexical,
@@ -312,24 +323,44 @@ impl Automaton {
 
     /// Reads until a statement is complete, and returns the number of bytes consumed; `None` if the input ends first.
     fn run(&mut self, text: &[u8]) -> Option<usize> {
-        let mut position = 0;
-        while position < text.len() {
-            // Inside long tokens, go to the next byte that can matter at once.
-            let wanted = match self.lexical {
-                Lexical::Quoted(end) => Some(end),
-                Lexical::Line => Some(b'\n'),
-                Lexical::Block { star: false } => Some(b'*'),
-                _ => None,
-            };
-            if let Some(wanted) = wanted {
-                position += memchr::memchr(wanted, &text[position..])?;
-            }
-            if self.step(text[position]) {
+        let (mut position, mut examined) = (0, 0);
+        loop {
+            position = self.skip(text, position, &mut examined);
+            if self.step(*text.get(position)?) {
                 return Some(position + 1);
             }
             position += 1;
         }
-        None
+    }
+
+    /// Returns the position of the next byte that can matter. The automaton needs no steps for those before it.
+    ///
+    /// `examined` is how far earlier calls have looked ahead. It keeps the cost linear.
+    fn skip(&mut self, text: &[u8], position: usize, examined: &mut usize) -> usize {
+        let rest = &text[position..];
+        let find = |wanted| position + memchr::memchr(wanted, rest).unwrap_or(rest.len());
+        match self.lexical {
+            Lexical::Quoted(end) => return find(end),
+            Lexical::Line => return find(b'\n'),
+            Lexical::Block { star: false } => return find(b'*'),
+            Lexical::Between | Lexical::Space
+                if self.grammar == Grammar::Normal && position >= *examined => {}
+            _ => return position,
+        }
+
+        // Words, numbers and operators make no difference in an ordinary statement.
+        let plain =
+            rest.iter().position(|byte| IS_SPECIAL[usize::from(*byte)]).unwrap_or(rest.len());
+        *examined = position + plain;
+        let length = match rest.get(plain) {
+            Some(b';' | b'\'' | b'"' | b'`' | b'[') => plain,
+            // The meaning of any other byte depends on the token before it, so that token must be read.
+            _ => rest[..plain].iter().rposition(|byte| b" \n,(".contains(byte)).unwrap_or(0),
+        };
+        if length > 0 {
+            self.lexical = Lexical::Between;
+        }
+        position + length
     }
 
     /// Takes the end of the text into account.
@@ -556,6 +587,25 @@ impl Automaton {
             | Grammar::Explain
             | Grammar::Create
             | Grammar::TriggerEnd => true,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn skipping_bytes_changes_no_answer() {
+        let parts =
+            ["a", "1e", "1", ".", " ", "(", ")", "-", "/*", "*/", "$a", "?", "'", "\n", ";"];
+        for number in 0..parts.len().pow(5) {
+            let digits = (0..5).map(|place| number / parts.len().pow(place) % parts.len());
+            let text = digits.fold("x, ".to_owned(), |text, digit| text + parts[digit]) + "(;) ;";
+
+            let mut stepping = Automaton::new();
+            let expected = text.bytes().position(|byte| stepping.step(byte)).map(|end| end + 1);
+            assert_eq!(Automaton::new().run(text.as_bytes()), expected, "{text:?}");
         }
     }
 }
