@@ -276,10 +276,8 @@ impl<'a> Job<'a> {
     }
 
     async fn commit(&mut self, keys: &[Key]) -> Result<(), RequestError> {
-        let list = Key::list(keys);
-        let key_bytes = list.len();
-        let written =
-            self.connection.write(self.queries.write(&self.position.job_id(), list)).await?;
+        let (statement, key_bytes) = self.queries.write(&self.position.job_id(), keys);
+        let written = self.connection.write(statement).await?;
         let cost = BatchCost { rows: keys.len() as u64, key_bytes, run_time: written.run_time };
         let now = Instant::now();
         self.next_write_at = now + self.args.pause.unwrap_or(cost.pause());

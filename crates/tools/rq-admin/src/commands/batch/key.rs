@@ -59,9 +59,41 @@ impl Key {
         json.expect("integers and strings are valid JSON")
     }
 
+    /// The value of a key that is one integer.
+    fn integer(&self) -> Option<i64> {
+        match self.0[..] {
+            [EncodedValue::Integer(integer)] => Some(integer),
+            _ => None,
+        }
+    }
+
     /// The values as SQL expressions without an affinity.
     pub(super) fn literals(&self) -> Vec<String> {
         self.0.iter().map(|value| value.literal().unwrap_or_else(|| "NULL".to_owned())).collect()
+    }
+}
+
+/// A set of row IDs, as a range and the IDs in it that do not belong to the set.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct RowIdRange {
+    pub(super) first: i64,
+    pub(super) last: i64,
+    pub(super) gaps: Vec<i64>,
+}
+
+impl RowIdRange {
+    /// Describes ascending keys. Returns `None` unless they are integers, and more than half of those in their range.
+    pub(super) fn of(keys: &[Key]) -> Option<Self> {
+        let (first, last) = (keys.first()?.integer()?, keys.last()?.integer()?);
+        if last.abs_diff(first) >= 2 * keys.len() as u64 - 1 {
+            return None;
+        }
+
+        let mut gaps = Vec::new();
+        for [previous, next] in keys.array_windows() {
+            gaps.extend(previous.integer()? + 1..next.integer()?);
+        }
+        Some(Self { first, last, gaps })
     }
 }
 
@@ -81,5 +113,23 @@ impl EncodedValue {
             Ok(text) if !text.contains(char::is_control) => readable(ValueRef::Text(&bytes)),
             _ => format!("+CAST({} AS TEXT)", readable(ValueRef::Blob(&bytes))),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_describes_exactly_its_keys() {
+        let of = |ids: &[i64]| {
+            let keys: Vec<_> = ids.iter().map(|id| Key(vec![EncodedValue::Integer(*id)])).collect();
+            RowIdRange::of(&keys).map(|range| (range.first, range.last, range.gaps))
+        };
+        assert_eq!(of(&[-1, 0, 2, 5]), Some((-1, 5, vec![1, 3, 4])));
+        assert_eq!(of(&[i64::MAX]), Some((i64::MAX, i64::MAX, vec![])));
+        assert_eq!(of(&[1, 4]), None);
+        assert_eq!(of(&[i64::MIN, i64::MAX]), None);
+        assert_eq!(of(&[]), None);
     }
 }

@@ -9,7 +9,7 @@ use rq_sql::{
     schema::SchemaObject,
 };
 
-use super::key::{self, Key};
+use super::key::{self, Key, RowIdRange};
 
 /// The timeout of each query. The plan does without a count that takes longer, and the search
 /// examines fewer rows at a time.
@@ -136,11 +136,33 @@ impl Queries {
         format!("{} ORDER BY {order} LIMIT {limit}", self.select(&results.join(", "), condition))
     }
 
-    /// The write of one batch, given [`Key::list`]. It changes nothing if the schema has changed.
+    /// The write of the rows with these keys, and the size of the list of keys that it needs.
     ///
-    /// All batches have the same text. The job's ID is also an alias in it, by which `undo --like`
-    /// finds them.
-    pub(super) fn write(&self, job: &str, keys: String) -> Statement {
+    /// It changes nothing if the schema has changed. It begins with the job's marker, by which `undo --like` finds it.
+    pub(super) fn write(&self, job: &str, keys: &[Key]) -> (Statement, usize) {
+        // The plans of joins have been checked only for a list of keys.
+        let may_use_range = self.key.index.is_none() && self.statement.from.is_none();
+        let Some(RowIdRange { first, last, gaps }) =
+            may_use_range.then(|| RowIdRange::of(keys)).flatten()
+        else {
+            let list = Key::list(keys);
+            let bytes = list.len();
+            return (self.write_if(job, &self.is_in_batch(job), list, &[]), bytes);
+        };
+
+        // A scan of the range is faster than a search for each row.
+        let row_id = self.columns().concat();
+        let is_in_range = format!(
+            "{row_id} BETWEEN ?3 AND ?4 AND {row_id} NOT IN (SELECT value FROM json_each(?1) AS batch_{job})"
+        );
+        let gaps = serde_json::Value::from(gaps).to_string();
+        let bytes = gaps.len();
+        (self.write_if(job, &is_in_range, gaps, &[first, last]), bytes)
+    }
+
+    /// The write of the matching rows that meet `is_in_batch`. That condition has `list` as its first parameter, and
+    /// `bounds` from the third on.
+    fn write_if(&self, job: &str, is_in_batch: &str, list: String, bounds: &[i64]) -> Statement {
         let BatchStatement { verb, assignments, from, condition, .. } = &self.statement;
         let mut sql = format!("{verb} {}", self.target());
         let condition = if from.is_some() {
@@ -157,12 +179,12 @@ impl Queries {
         sql.extend(assignments.iter().map(|assignments| format!(" SET {assignments}")));
         sql.extend(from.iter().map(|from| format!(" FROM {from}")));
         sql += &format!(
-            " WHERE {condition} AND {} AND (SELECT schema_version FROM pragma_schema_version) = ?2",
-            self.is_in_batch(job)
+            " WHERE {condition} AND {is_in_batch} AND (SELECT schema_version FROM pragma_schema_version) = ?2"
         );
+        let integers = [&[self.schema_version], bounds].concat();
         Statement::with(
             format!("{} {}", marker(job), self.after_with_clause(&sql)),
-            [Value::text(keys), Value::Integer(self.schema_version)],
+            std::iter::once(Value::text(list)).chain(integers.into_iter().map(Value::Integer)),
         )
     }
 
@@ -185,7 +207,7 @@ impl Queries {
 
     /// The query for the plan of a batch.
     pub(super) fn explain_write(&self) -> Statement {
-        let mut write = self.write("0", "[]".to_owned());
+        let (mut write, _) = self.write("0", &[]);
         // Only real batches have the marker.
         write.sql = write.sql.replacen(&marker("0"), "EXPLAIN QUERY PLAN", 1);
         write
