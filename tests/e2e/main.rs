@@ -239,8 +239,8 @@ mod script_entrances;
 /// The transactions that `rqsh` adds to a script.
 mod script_transactions;
 
-/// Consecutive inserts of a script share requests, and have the effects of single ones.
-mod script_inserts;
+/// Consecutive writes of a script share requests, and have the effects of single ones.
+mod script_writes;
 
 /// Signals to a command that has no code for them.
 mod signals;

@@ -1,4 +1,4 @@
-//! Consecutive inserts of a script share requests, and have the effects of single ones.
+//! Consecutive writes of a script share requests, and have the effects of single ones.
 
 use std::{
     fs,
@@ -7,7 +7,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use rq_tests::{Node, binaries, wait_until};
+use rq_tests::{Node, binaries, cluster::Cluster, wait_until};
 use serde_json::{Value, json};
 
 use crate::desk::Desk;
@@ -35,7 +35,7 @@ fn inserts(ids: Range<u32>) -> String {
     ids.map(|id| format!("INSERT INTO t (id, v) VALUES ({id}, 'vacuum;');\n")).collect()
 }
 
-/// The number of requests that `/db/execute` has received.
+/// The number of requests that `/db/execute` and `/db/chain` have received.
 fn requests(node: &Node) -> u64 {
     let variables: Value = serde_json::from_slice(&node.get("/debug/vars").body).unwrap();
     variables["http"]["executions"].as_u64().unwrap()
@@ -59,23 +59,112 @@ fn expect_as_alone(node: &Node, desk: &Desk, flags: &str, script: &str) -> (i32,
 }
 
 #[test]
-fn only_inserts_for_one_table_share_a_request() {
+fn writes_share_a_request_whatever_their_tables() {
     let (node, desk) = start(&[]);
     let others = "UPDATE t SET v = 'b' WHERE id = 1; UPDATE t SET v = 'c' WHERE id = 2;
-        INSERT INTO u VALUES (1); INSERT INTO u VALUES (2); INSERT INTO u SELECT 3; INSERT INTO u SELECT 4;";
+        INSERT INTO u VALUES (1); REPLACE INTO audit VALUES (0); INSERT INTO u VALUES (2); INSERT INTO u SELECT 3; INSERT INTO u SELECT 4;";
     fs::write(desk.path("s.sql"), inserts(0..1100) + others).unwrap();
     for command in ["rqsh -f s.sql", "rqsh -c '.read s.sql'", "rqsh < s.sql"] {
         node.execute(&json!([SCHEMA]).to_string());
         let before = requests(&node);
         desk.ok(command);
-        assert_eq!(requests(&node) - before, 2 + 5, "{command}");
-        assert_eq!(node.value("SELECT count(*) FROM audit"), 1100);
+        assert_eq!(requests(&node) - before, 2, "{command}");
+        assert_eq!(node.value("SELECT count(*) FROM audit"), 1101);
     }
-    desk.expect(
-        "rqctl history --limit 7 -o json",
-        0,
-        "INSERT INTO t (id, v) VALUES (1000, 'vacuum;');",
-    );
+
+    // Only consecutive `INSERT … VALUES` are one write.
+    let ids = desk.ok("rqctl history --limit 6 -o name");
+    let positions: Vec<_> = ids.lines().filter_map(|id| Some(id.split_once('.')?.1)).collect();
+    assert_eq!(positions, ["6", "5", "4", "3", "2", "1"]);
+    let second = ids.lines().nth(4).unwrap();
+    let shown = desk.ok(&format!("rqctl history show {second} -o json"));
+    assert!(shown.contains("SET v = 'b'") && !shown.contains("SET v = 'c'"), "{shown}");
+    assert!(shown.contains("rqsh"), "{shown}");
+    desk.ok(&format!("rqctl undo --yes {second}"));
+    assert_eq!(node.rows("SELECT v FROM t WHERE id IN (1, 2)"), [json!(["vacuum;"]), json!(["c"])]);
+}
+
+#[test]
+fn each_write_of_a_chain_commits_or_fails_as_it_would_alone() {
+    let (node, desk) = start(&[]);
+    for failing in [
+        "UPDATE t SET id = 3",
+        "UPDATE OR FAIL t SET id = 10 - id / 2",
+        "UPDATE OR ROLLBACK t SET id = 3",
+        "UPDATE t SET parent = 7",
+        "DELETE FROM t WHERE id = 1",
+        "UPDATE t SET nothing_here = 1",
+        "INSERT INTO t SELECT 9, 'rollback', NULL",
+        "INSERT INTO t VALUES (8, 'a', NULL); INSERT INTO t VALUES (9, 'fail', NULL)",
+    ] {
+        let script = format!(
+            "INSERT INTO t VALUES (1, 'é', NULL), (2, 'é', 1), (3, 'é', 1);\nUPDATE t SET v = v || 'b';\n\
+             {failing};\nUPDATE t SET v = v || 'c';\nDELETE FROM audit WHERE id = 2;\n"
+        );
+        for flags in ["", "--keep-going"] {
+            let (code, output) = expect_as_alone(&node, &desk, flags, &script);
+            assert!(code != 0 && output.contains("s.sql:3: "), "{failing}: {code}: {output}");
+        }
+    }
+}
+
+#[test]
+fn the_node_ends_a_long_chain_and_the_shell_sends_the_rest() {
+    // Each write fits into the step budget only if it has all of it.
+    let script = "INSERT INTO t (v) SELECT 2500;\nUPDATE t SET v = 'b';\n".repeat(40);
+    for limit in ["100000", "0"] {
+        let (node, desk) = start(&["-limit-write-steps", limit]);
+        let before = requests(&node);
+        let (code, output, rows) = effect(&node, &desk, "", &script);
+        assert_eq!((code, output.as_str(), rows.len()), (0, "", 80));
+        assert!((4..20).contains(&(requests(&node) - before)), "{limit}");
+    }
+}
+
+#[test]
+fn a_chain_repeats_its_settings_and_stops_at_the_first_error() {
+    let mut cluster = Cluster::start(3);
+    let node = cluster.node(cluster.a_follower());
+    node.execute(&json!([SCHEMA]).to_string());
+    let chain = json!([
+        "PRAGMA foreign_keys = ON",
+        "INSERT INTO t VALUES (1, random() || '', NULL)",
+        ["INSERT INTO t VALUES (?, random() || '', 1)", 2],
+        "UPDATE t SET parent = 7",
+        "DELETE FROM audit"
+    ]);
+
+    let response = node.post("/db/chain", chain.to_string());
+    let results = response.json()["results"].as_array().unwrap().clone();
+    assert_eq!(results.len(), 4, "{results:?}");
+    assert_eq!(results[3]["error"], "FOREIGN KEY constraint failed");
+    assert_eq!(response.header("X-Rq-Write").unwrap().split(", ").count(), 3);
+
+    assert_eq!(node.value("SELECT count(DISTINCT v) FROM t"), 2);
+    assert_eq!(node.value("SELECT count(*) FROM audit"), 2);
+    cluster.assert_equal_images();
+}
+
+#[test]
+fn under_the_rules_of_the_previous_release_a_chain_ends_after_one_write() {
+    let previous = rq_api::status::Release::PREVIOUS.to_string();
+    let (node, desk) = start(&["-stay-compatible", &previous]);
+    let chain = json!(["INSERT INTO u VALUES (1)", "INSERT INTO u VALUES (2)"]);
+    let results = node.post("/db/chain", chain.to_string()).json()["results"].clone();
+    assert_eq!(results, json!([{"last_insert_id": 1, "rows_affected": 1}]));
+
+    let script = inserts(0..3) + &"UPDATE t SET v = v || 'b';\n".repeat(10);
+    assert_eq!(expect_as_alone(&node, &desk, "", &script), (0, String::new()));
+}
+
+#[test]
+fn a_production_profile_still_asks_before_a_destructive_write() {
+    let (node, desk) = start(&[]);
+    desk.ok(&format!("rqctl profile set live --host {} --production", node.http_addr()));
+    let script = inserts(0..3) + "UPDATE t SET v = 'b' WHERE id = 1;\nDELETE FROM t;\n";
+    let (code, output, _) = effect(&node, &desk, "--profile live", &script);
+    assert!(code != 0 && output.contains("deletes every row"), "{output}");
+    assert_eq!(node.value("SELECT count(*) FROM t"), 3);
 }
 
 #[test]
@@ -176,6 +265,10 @@ fn undo_never_reverts_more_than_the_last_insert() {
     fs::write(desk.path("s.sql"), inserts(6..9)).unwrap();
     desk.ok("rqsh --yes -c '.read s.sql' -c .undo");
     assert_eq!(node.value("SELECT count(*) FROM t"), 5);
+
+    fs::write(desk.path("s.sql"), "UPDATE t SET v = v || 'b' WHERE id = 0;\n".repeat(100)).unwrap();
+    desk.ok("rqsh --yes -f s.sql -c .undo -c .undo");
+    assert_eq!(node.value("SELECT length(v) FROM t WHERE id = 0"), "vacuum;".len() + 98);
 }
 
 #[test]

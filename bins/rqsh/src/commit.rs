@@ -22,12 +22,12 @@ use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
     connection::Call,
-    inserts::JoinedStatements,
     output::present::StatementOutcome,
     server::Server,
     shell::Shell,
     sql::{self, StatementEffect},
     summary::Execution,
+    write_runs::JoinedStatements,
 };
 
 /// A statement that compiles and then fails on every server, which rolls its transaction back.

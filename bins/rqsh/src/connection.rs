@@ -171,6 +171,25 @@ impl Connection {
         self.own_writes.end_group(group, ids.chain(is_unknown.then_some(None)));
     }
 
+    /// Assigns the latest writes to the strings of a request. For each string, `are_combined` says whether it has
+    /// several statements.
+    pub(crate) fn record_strings(&mut self, are_combined: impl ExactSizeIterator<Item = bool>) {
+        let ids = self.client.take_write_ids();
+        if ids.is_empty() {
+            return;
+        }
+
+        // A response names only the last writes of a long chain.
+        let unnamed = std::iter::repeat_n(None, are_combined.len().saturating_sub(ids.len()));
+        let ids = unnamed.chain(ids.iter().map(|id| id.parse().ok()));
+        for (is_combined, id) in are_combined.zip(ids) {
+            let writes = &mut self.own_writes;
+            let group =
+                if is_combined { writes.begin_combined_group() } else { writes.begin_group() };
+            writes.end_group(group, std::iter::once(id));
+        }
+    }
+
     /// The underlying HTTP client.
     pub(crate) fn client(&self) -> &Client {
         &self.client

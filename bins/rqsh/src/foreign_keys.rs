@@ -12,6 +12,7 @@ use rq_sql::{
         TableRemoval,
     },
     literal::quote_text,
+    split,
     sqlite_messages::is_missing_parent,
 };
 use rq_terminal::failure::{Exit, Failure};
@@ -250,8 +251,10 @@ impl Shell {
     }
 }
 
-fn texts_of(statements: &[Statement]) -> Vec<&str> {
-    statements.iter().map(|statement| statement.sql.as_str()).collect()
+/// The single statements of these strings. The review reads one statement at a time.
+fn texts_of(strings: &[Statement]) -> Vec<&str> {
+    let segments = strings.iter().flat_map(|string| split::statements(&string.sql));
+    segments.filter(|segment| !segment.is_empty).map(|segment| segment.text).collect()
 }
 
 /// Whether a statement writes, or asks whether foreign keys are enforced.

@@ -20,13 +20,13 @@ use crate::{
     exports,
     forecast::{DEPTH_MAX, Extent, Forecast, find_script},
     history,
-    inserts::{InsertStep, PendingInserts},
     log::Log,
     output::mode::Mode,
     reading::{Delivery, Part, ScriptEnd, ScriptReader, refused_at_start, unreadable},
     script::{Item, ItemKind, Place},
     session::{FailureCause, ScriptKnowledge},
     shell::{Shell, report},
+    write_runs::{PendingWrites, WriteStep},
 };
 
 impl Shell {
@@ -279,23 +279,24 @@ impl Shell {
             }
         }
         // The writer of a pipe may wait for the effect of what it has sent.
-        self.run_pending_inserts(progress);
+        self.run_pending_writes(progress);
     }
 
-    /// Runs an item, unless it is an insert that may share its request with the next ones.
+    /// Runs an item, unless it is a write that may share its request with the next ones.
     fn run_or_defer(&mut self, progress: &mut ScriptProgress, item: &Item) {
         let may_defer = !progress.has_undo
-            && self.may_combine_inserts()
+            && self.may_share_request(&item.text)
             && !self.scripts.plan.encloses_next_step()
             && self.session.carryover.temporary_need_of(&item.text).is_none();
-        let mut is_deferred = may_defer && progress.inserts.try_add(item);
+        let mut is_deferred = may_defer && progress.writes.try_add(item);
         if !is_deferred {
-            self.run_pending_inserts(progress);
+            self.run_pending_writes(progress);
             if progress.is_ended {
                 return;
             }
-            // One of the earlier inserts may have begun an enclosure.
-            is_deferred = may_defer && self.may_combine_inserts() && progress.inserts.try_add(item);
+            // One of the earlier writes may have begun an enclosure.
+            is_deferred =
+                may_defer && self.may_share_request(&item.text) && progress.writes.try_add(item);
         }
 
         self.scripts.plan.steps_begun += 1;
@@ -306,17 +307,17 @@ impl Shell {
         }
     }
 
-    fn run_pending_inserts(&mut self, progress: &mut ScriptProgress) {
-        let mut inserts = std::mem::take(&mut progress.inserts);
+    fn run_pending_writes(&mut self, progress: &mut ScriptProgress) {
+        let mut writes = std::mem::take(&mut progress.writes);
         while !progress.is_ended
-            && let Some(step) = self.send_inserts(&mut inserts)
+            && let Some(step) = self.send_writes(&mut writes)
         {
             match step {
-                InsertStep::RunAlone(item) => self.run_item(progress, item),
-                InsertStep::Ended(item, Err(failure)) if !self.scripts.name.is_empty() => {
+                WriteStep::RunAlone(item) => self.run_item(progress, item),
+                WriteStep::Ended(item, Err(failure)) if !self.scripts.name.is_empty() => {
                     self.end_item(progress, item, exports::judge_failure(&item.text, failure));
                 }
-                InsertStep::Ended(item, done) => self.end_item(progress, item, done),
+                WriteStep::Ended(item, done) => self.end_item(progress, item, done),
             }
         }
     }
@@ -401,7 +402,7 @@ struct ScriptProgress {
     /// The first failure. Its message is empty if it was already printed.
     first: Option<Failure>,
     is_ended: bool,
-    inserts: PendingInserts,
+    writes: PendingWrites,
     /// Whether each statement needs its own entry in the history, because the script undoes some.
     has_undo: bool,
 }

@@ -27,6 +27,7 @@ mod sqlite3_flags;
 mod steps;
 mod units;
 mod words;
+mod write_runs;
 
 // The parts of the shell's state.
 mod access;
@@ -47,7 +48,6 @@ mod confirm;
 mod enclosure;
 mod forecast;
 mod foreign_keys;
-mod inserts;
 mod interpreter;
 mod live;
 mod lookup;

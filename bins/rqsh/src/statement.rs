@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// The only setting that ends with a transaction.
-const DEFERRAL: &str = "defer_foreign_keys";
+pub(crate) const DEFERRAL: &str = "defer_foreign_keys";
 
 impl Shell {
     /// Runs a statement, or queues it until COMMIT.

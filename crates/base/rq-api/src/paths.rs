@@ -4,6 +4,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// Writes; also queued.
 pub const EXECUTE: &str = "/db/execute";
+/// Writes, each of which runs only if the one before it has succeeded.
+pub const CHAIN: &str = "/db/chain";
 /// Reads.
 pub const QUERY: &str = "/db/query";
 /// Reads and writes mixed.

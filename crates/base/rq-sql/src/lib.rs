@@ -15,7 +15,7 @@
 //! - [`export`]: the statements with which other programs export a database.
 //! - [`foreign_keys`]: how rq's tools enforce foreign keys.
 //! - [`grants`]: permissions per table and column.
-//! - [`inserts`]: the consecutive inserts of a script that can share a request.
+//! - [`write_run`]: the consecutive writes of a script that can share a request.
 //! - [`literal`]: values as SQL expressions.
 //! - [`messages`]: errors that another process recognizes by their text.
 //! - [`schema`]: the description of a table, the owners of shadow tables, and the comparison of
@@ -37,7 +37,6 @@ pub mod classify;
 pub mod export;
 pub mod foreign_keys;
 pub mod grants;
-pub mod inserts;
 pub mod literal;
 pub mod messages;
 pub mod parameters;
@@ -46,6 +45,7 @@ pub mod script;
 pub mod sqlite_messages;
 
 pub mod tables;
+pub mod write_run;
 
 pub use change::{ChangeKind, ChangedTable, RowChange};
 pub use frozen::{access, quoting::quote_identifier, split, token};

@@ -9,10 +9,10 @@ use rq_node::{Begin, EffectKnown, Error, Intent, SessionError, SessionStatement}
 use rq_sql::{
     ErrorKind,
     classify::{begins_with, mentions},
-    inserts::InsertRun,
     script::Carryover,
     split::{Statements, statements},
     token::{Token, tokens},
+    write_run::WriteRun,
 };
 use tokio::task::coop::consume_budget;
 
@@ -35,10 +35,10 @@ impl Runner<'_> {
                 continue;
             }
             if self.is_autocommit() {
-                let mut inserts = InsertRun::default();
-                if inserts.try_add(segment.text) {
+                let mut inserts = WriteRun::default();
+                if inserts.try_add_insert(segment.text) {
                     let mut ahead = rest.clone();
-                    while ahead.next().is_some_and(|next| inserts.try_add(next.text)) {
+                    while ahead.next().is_some_and(|next| inserts.try_add_insert(next.text)) {
                         rest = ahead.clone();
                     }
                     self.run_inserts(inserts, &script, segment.start).await?;
@@ -61,7 +61,7 @@ impl Runner<'_> {
     /// Runs the inserts that begin at the offset `start` of the script.
     async fn run_inserts(
         &mut self,
-        mut run: InsertRun,
+        mut run: WriteRun,
         script: &str,
         start: usize,
     ) -> Result<(), HranaError> {

@@ -62,6 +62,7 @@ use crate::{
 const SPILL_PAGE_BYTES: u64 = 4096;
 
 /// The execution state of one request.
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent of each other")]
 pub(crate) struct Execution<'a> {
     session: &'a mut WriterConnection,
     plan: &'a mut Plan,
@@ -88,6 +89,8 @@ pub(crate) struct Execution<'a> {
     values_memory: u64,
     /// Whether the last statement failed and may have left partial changes.
     has_partial_changes: bool,
+    /// Whether a string has failed. Unlike the results, this is the same on all nodes.
+    has_failed: bool,
     /// Whether the request has used `PRAGMA writable_schema`.
     writes_schema: bool,
     /// SQLite's extended result code if the last statement failed in SQLite, otherwise 0.
@@ -141,6 +144,7 @@ impl<'a> Execution<'a> {
             statement_offset: 0,
             values_memory: settings.budget.memory,
             has_partial_changes: false,
+            has_failed: false,
             writes_schema: false,
             error_code: 0,
             scanned_rows: 0,
@@ -155,7 +159,7 @@ impl<'a> Execution<'a> {
     ///
     /// # Errors
     /// The attempt to apply the entry is aborted; see [`Stop`].
-    pub(crate) fn run(mut self) -> Result<RequestOutcome, Stop> {
+    pub(crate) fn run(&mut self) -> Result<RequestOutcome, Stop> {
         if self.plan.first_deferred.is_some_and(|first| first <= self.number) {
             return Ok(RequestOutcome { is_deferred: true, ..RequestOutcome::default() });
         }
@@ -180,6 +184,17 @@ impl<'a> Execution<'a> {
             }
             ran => ran,
         }
+    }
+
+    /// Whether a string of the request has failed, or has left a transaction open.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
+    /// The steps that were charged to the request's budgets for running and for compiling.
+    pub(crate) fn steps_charged(&self) -> u64 {
+        let budget = self.settings.budget.steps;
+        (budget - self.steps_left).saturating_add(budget - self.compile_steps_left)
     }
 
     /// Whether the request itself causes this failure, so that it would recur on every node and on every retry.
@@ -261,7 +276,7 @@ impl<'a> Execution<'a> {
             let error = transaction::foreign_key_violation();
             match self.request.mode {
                 Mode::Session(_) => results.push(self.timed_outcome(Err(error), Duration::ZERO)),
-                Mode::Execute | Mode::Unified => replace_last(&mut results, error),
+                _ => replace_last(&mut results, error),
             }
         } else if let Some(error) = self.orphan_error()? {
             self.session.undo_unit()?;
@@ -283,6 +298,7 @@ impl<'a> Execution<'a> {
             results.push(self.timed_outcome(ran, elapsed));
         }
         if self.transaction.is_open() {
+            self.has_failed = true;
             self.transaction.abandon(self.session)?;
             // The statement's own error is more informative.
             if !results.last().is_some_and(|last| matches!(last.outcome, Outcome::Error(_))) {
@@ -296,6 +312,7 @@ impl<'a> Execution<'a> {
         let started = self.collector.is_some().then(Instant::now);
         let was_open = self.transaction.is_open();
         let mut ran = self.run_guarded(statement)?;
+        self.has_failed |= ran.is_err();
         let counts = std::mem::take(&mut self.counts);
         if self.session.rules() >= RULES_12 {
             ran = ran.map(|last| counts.into_result(last));

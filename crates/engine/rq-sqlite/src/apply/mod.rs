@@ -3,6 +3,7 @@
 pub(crate) mod alter_column;
 pub(crate) mod authorizer;
 pub(crate) mod budget;
+mod chain;
 pub(crate) mod changes;
 pub(crate) mod column_names;
 mod compiling_1;

@@ -40,6 +40,11 @@ impl Position {
         let request = self.request.load(Relaxed);
         let string = self.string_index();
         let statement = match operation {
+            // The writes of a chain are numbered like requests, but belong to one.
+            _ if let Some(chain) = operation.chain() => {
+                let sql = &chain.link(request)?.nth(string)?.sql;
+                return Some((0, sql.get(self.offset.load(Relaxed)..)?));
+            }
             Operation::Batch(requests) => requests.get(request)?.statements.get(string)?,
             _ => &operation.transactions().get(request)?.steps.get(string)?.0.statement,
         };

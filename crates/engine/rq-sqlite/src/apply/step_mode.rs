@@ -28,10 +28,10 @@ impl StepMode {
         }
         match mode {
             Mode::Unified | Mode::Session(_) => Self::Rows,
-            Mode::Execute if prepared.is_explain() => Self::Rows,
-            Mode::Execute if facts.pragma.is_some() => Self::Counters,
-            Mode::Execute if prepared.is_read_only() => Self::Once,
-            Mode::Execute => Self::Rows,
+            _ if prepared.is_explain() => Self::Rows,
+            _ if facts.pragma.is_some() => Self::Counters,
+            _ if prepared.is_read_only() => Self::Once,
+            Mode::Execute | Mode::Chain { .. } => Self::Rows,
         }
     }
 }

@@ -19,6 +19,7 @@ use thiserror::Error;
 
 use crate::{
     apply::{
+        chain,
         dry_run::{DryRun, run_transaction},
         execute::Execution,
         history::{
@@ -505,11 +506,16 @@ impl Writer {
         let limits = wants_results.then_some(self.options.results);
         self.apply_requests(entry, Plan::default(), requests.len(), |session, plan| {
             let mut collector = limits.map(Collector::new);
+            if let Some(chain) = Operation::Batch(requests).chain() {
+                let outcome = chain::run(session, plan, chain, entry.settings, collector.as_mut())?;
+                return Ok(if wants_results { vec![outcome] } else { Vec::new() });
+            }
+
             let mut outcomes = Vec::with_capacity(requests.len());
             for (number, request) in requests.iter().enumerate() {
                 let mut binding = Collector::binding(request, session.rules());
                 let collector = binding.as_mut().or(collector.as_mut());
-                let execution =
+                let mut execution =
                     Execution::new(session, plan, request, number, entry.settings, collector);
                 outcomes.push(execution.run()?);
             }

@@ -154,6 +154,14 @@ impl<'a> Operation<'a> {
         }
     }
 
+    /// The request of an entry that consists of a chain.
+    pub fn chain(self) -> Option<&'a EntryRequest> {
+        match self {
+            Self::Batch([request]) if matches!(request.mode, Mode::Chain { .. }) => Some(request),
+            _ => None,
+        }
+    }
+
     /// Whether the operation runs SQL, so that rules and extensions matter.
     pub(crate) fn runs_sql(self) -> bool {
         !matches!(self, Self::Blank | Self::Membership(_))
@@ -250,6 +258,21 @@ pub enum Mode {
     /// that violates a deferred foreign key, that error follows the results of its statements. From rules 5 on, such a
     /// transaction is undone if its results are large, and its last result has the code [`RESULTS_TOO_LARGE`].
     Session(SessionState),
+    /// `/db/chain`: each string is a write of its own, which runs as `Execute` does (`apply/chain.rs`). Needs rules 12,
+    /// and an entry of its own.
+    Chain {
+        /// How many strings at the start are no writes, but precede each of them.
+        settings: usize,
+    },
+}
+
+impl EntryRequest {
+    /// The strings of a chain's write with this number. `None` if there is no such write.
+    pub fn link(&self, number: usize) -> Option<impl Iterator<Item = &Statement>> {
+        let Mode::Chain { settings } = self.mode else { return None };
+        let (settings, writes) = self.statements.split_at_checked(settings)?;
+        Some(settings.iter().chain([writes.get(number)?]))
+    }
 }
 
 /// Maintenance that must happen on all nodes at the same point in the log.
@@ -299,6 +322,8 @@ pub struct RequestOutcome {
     /// Whether the request was not run, because the entry had used up its budget of disk space.
     /// The leader proposes such a request again.
     pub is_deferred: bool,
+    /// For a chain, how many writes have run after its first. The history numbers them like further requests.
+    pub further_writes: usize,
 }
 
 impl RequestOutcome {

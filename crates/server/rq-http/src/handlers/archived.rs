@@ -16,7 +16,7 @@ pub(crate) fn refusal(endpoint: Endpoint, call: &HttpCall<'_>) -> Option<Reply> 
         Endpoint::Load | Endpoint::Stage | Endpoint::Boot => {
             "archived is for /db/execute and /db/request"
         }
-        Endpoint::Execute | Endpoint::Request | Endpoint::Hold
+        Endpoint::Execute | Endpoint::Chain | Endpoint::Request | Endpoint::Hold
             if slot.get().is_some() && !slot.has_archive() =>
         {
             "archived needs an archive: start all nodes with -archive"

@@ -1,4 +1,4 @@
-//! `/db/execute`, `/db/query` and `/db/request`: runs statements on the node.
+//! `/db/execute`, `/db/chain`, `/db/query` and `/db/request`: runs statements on the node.
 
 use std::time::Duration;
 
@@ -26,7 +26,10 @@ use crate::{
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs the statements of the body, or the one in the query string.
-pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
+pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind, is_chain: bool) -> Reply {
+    if is_chain && (call.params.transaction || call.params.queue) {
+        return error::bad_request("transaction and queue are for /db/execute, not for /db/chain");
+    }
     let statements = match receive(call, kind).await {
         Ok(statements) => statements,
         Err(refusal) => return refusal,
@@ -71,7 +74,8 @@ pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
         Unit::Statements => statements.last().is_some_and(has_offsets),
         Unit::Reads | Unit::Strings => false,
     };
-    let accepted = match node.run(request(call, kind, statements), &call.route()).await {
+    let request = Request { is_chain, ..request(call, kind, statements) };
+    let accepted = match node.run(request, &call.route()).await {
         Ok(accepted) => accepted,
         Err(error) => return error::json_reply(call, &error),
     };

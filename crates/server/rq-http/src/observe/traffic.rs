@@ -38,7 +38,7 @@ impl Traffic {
     /// Counts a response that is about to be sent.
     pub(crate) fn record_response(&self, endpoint: Endpoint, status: StatusCode, took: Duration) {
         let index = match endpoint {
-            Endpoint::Execute => 0,
+            Endpoint::Execute | Endpoint::Chain => 0,
             Endpoint::Query => 1,
             Endpoint::Request => 2,
             Endpoint::Backup | Endpoint::HranaDump => 3,

@@ -16,7 +16,7 @@ const NAME_BYTES_MAX: usize = 64;
 pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScope {
     // The second value is an access that the route has checked.
     let (credentials, checked) = match endpoint {
-        Endpoint::Execute => (call.credentials(), Some(Access::WRITE)),
+        Endpoint::Execute | Endpoint::Chain => (call.credentials(), Some(Access::WRITE)),
         Endpoint::Request => (call.credentials(), Some(Access::READ_WRITE)),
         Endpoint::Query => (call.credentials(), Some(Access::READ)),
         Endpoint::Hrana(_) => (authorize::token(&call.head.headers), Some(Access::READ)),

@@ -28,6 +28,7 @@ pub(crate) async fn authorize_route(
     let accepts_grants = matches!(
         route.endpoint,
         Endpoint::Execute
+            | Endpoint::Chain
             | Endpoint::Query
             | Endpoint::Request
             | Endpoint::Hrana(_)

@@ -191,7 +191,8 @@ fn is_redirectable(call: &HttpCall<'_>) -> bool {
         Some(Endpoint::Execute) => !call.params.queue,
         Some(Endpoint::Leader) => call.head.method == Method::POST,
         Some(
-            Endpoint::Query
+            Endpoint::Chain
+            | Endpoint::Query
             | Endpoint::Request
             | Endpoint::Optimize
             | Endpoint::Remove

@@ -201,6 +201,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
     let endpoint = routes::find_for(relay::without_prefix(path), true).map(|route| route.endpoint);
     let may_have_changed = endpoint.is_some_and(|endpoint| match endpoint {
         Endpoint::Execute
+        | Endpoint::Chain
         | Endpoint::Hrana(_)
         | Endpoint::Request
         | Endpoint::Load

@@ -22,6 +22,8 @@ pub(crate) enum Endpoint {
     ConsoleReview,
     /// Writes.
     Execute,
+    /// `/db/chain`.
+    Chain,
     /// Reads.
     Query,
     /// Reads and writes.
@@ -195,7 +197,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 47] = {
+static ROUTES: [Route; 48] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -206,6 +208,7 @@ static ROUTES: [Route; 47] = {
         row("/console/foreign-keys", Exact, E::ConsoleReview, &[P::Query], M::Post, Some(JSON)),
         row(paths::CONSOLE, Prefix, E::Console, &[P::Ui], M::GetHead, None),
         row(paths::EXECUTE, Prefix, E::Execute, &[P::Execute], M::Post, Some(JSON)),
+        row(paths::CHAIN, Exact, E::Chain, &[P::Execute], M::Post, Some(JSON)),
         row(paths::QUERY, Prefix, E::Query, &[P::Query], M::GetPost, Some(JSON)),
         row(paths::REQUEST, Prefix, E::Request, &[P::Query, P::Execute], M::Post, Some(JSON)),
         row(paths::BACKUP, Prefix, E::Backup, &[P::Backup], M::Get, None),

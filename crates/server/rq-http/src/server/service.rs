@@ -315,8 +315,11 @@ impl Service {
                 ..error::method_not_allowed()
             };
         }
-        if let Endpoint::Execute | Endpoint::Query | Endpoint::Request | Endpoint::Hrana(_) =
-            route.endpoint
+        if let Endpoint::Execute
+        | Endpoint::Chain
+        | Endpoint::Query
+        | Endpoint::Request
+        | Endpoint::Hrana(_) = route.endpoint
             && self.slot.get().is_none()
         {
             // While a node restarts, a client that tries each node in turn is served a moment later instead of refused.
@@ -375,6 +378,7 @@ pub(crate) fn refuse_permission(refusal: Refusal) -> Reply {
 /// Refuses a request that this node cannot serve because of an archive: one that it follows, or lacks.
 fn archive_refusal(endpoint: Endpoint, call: &HttpCall<'_>) -> Option<Reply> {
     if let Endpoint::Execute
+    | Endpoint::Chain
     | Endpoint::Changes
     | Endpoint::Load
     | Endpoint::Stage
@@ -395,8 +399,8 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
     }
     match endpoint {
         Endpoint::Execute if call.params.queue => Box::pin(enqueue::enqueue(&mut call)).await,
-        Endpoint::Execute | Endpoint::Query | Endpoint::Request => {
-            request::run(&mut call, request_kind(endpoint)).await
+        Endpoint::Execute | Endpoint::Chain | Endpoint::Query | Endpoint::Request => {
+            request::run(&mut call, request_kind(endpoint), endpoint == Endpoint::Chain).await
         }
 
         Endpoint::Sql => Box::pin(sql::sql(&mut call)).await,
@@ -450,10 +454,10 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
     }
 }
 
-/// The kind of request that one of the three endpoints for statements makes.
+/// The kind of request that one of the endpoints for statements makes.
 fn request_kind(endpoint: Endpoint) -> RequestKind {
     match endpoint {
-        Endpoint::Execute => RequestKind::Execute,
+        Endpoint::Execute | Endpoint::Chain => RequestKind::Execute,
         Endpoint::Query => RequestKind::Query,
         _ => RequestKind::Unified,
     }

@@ -10,6 +10,7 @@ use std::sync::{
 
 use rq_api::error::Code;
 use rq_history::{Origin, WriteId};
+use rq_sqlite::RequestOutcome;
 use rq_sync::lock;
 use tokio::time::Instant;
 
@@ -161,5 +162,14 @@ impl ClientScope {
         writes.dedup();
         let excess = writes.len().saturating_sub(WRITES_MAX);
         writes.drain(..excess);
+    }
+
+    /// Records the ID of a committed request, and those of the further writes of a chain.
+    pub(crate) fn add_request(&self, id: WriteId, outcome: &RequestOutcome) {
+        if outcome.further_writes == 0 {
+            return self.add_writes(&[id]);
+        }
+        let numbers = 0..=outcome.further_writes;
+        self.add_writes(&numbers.map(|it| WriteId::of_request(id.index, it)).collect::<Vec<_>>());
     }
 }

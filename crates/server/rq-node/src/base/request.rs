@@ -6,16 +6,17 @@ use rq_api::error::Code;
 pub use rq_api::params::Level;
 use rq_sql::classify::Refusal;
 use rq_sql::{
-    Rights, Statement, classify,
+    Rights, Statement, classify, split,
     token::{Token, tokens},
 };
-use rq_sqlite::{ExtensionFunctions, SessionState};
+use rq_sqlite::{ExtensionFunctions, Mode, SessionState};
 
 use crate::{Error, base::observe::metrics::Metrics};
 
 /// Statements to run, and how. [`RequestKind::Execute`] uses only `statements`, `rights`, `transaction`,
 /// `timeout` and `session`.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent option")]
 pub struct Request {
     /// Whether the statements write, read, or may do both.
     pub kind: RequestKind,
@@ -45,6 +46,9 @@ pub struct Request {
     /// For [`RequestKind::Execute`]: the mark of [`crate::Node::hold_writes`]. The write then passes the hold, but fails
     /// unless the mark is still current.
     pub unless_changed: Option<u64>,
+    /// For [`RequestKind::Execute`]: whether each string is a write of its own, which runs only if the one before it has
+    /// succeeded. The PRAGMAs at the start precede each write. The node may end such a *chain* after any write.
+    pub is_chain: bool,
 }
 
 /// What the statements of a request may do.
@@ -92,7 +96,35 @@ impl Request {
             session: None,
             describes: false,
             unless_changed: None,
+            is_chain: false,
         }
+    }
+
+    /// How the request runs in a log entry.
+    pub(crate) fn mode(&self) -> Mode {
+        match (self.session, self.kind) {
+            (Some(state), _) => Mode::Session(state),
+            (None, RequestKind::Execute) if self.is_chain => {
+                Mode::Chain { settings: self.leading_pragmas() }
+            }
+            (None, RequestKind::Execute) => Mode::Execute,
+            (None, _) => Mode::Unified,
+        }
+    }
+
+    /// Reduces a chain to an ordinary request for its first write.
+    pub(crate) fn keep_first_write(&mut self) {
+        self.statements.truncate(self.leading_pragmas() + 1);
+        self.is_chain = false;
+    }
+
+    /// How many strings at the start consist of one PRAGMA. The last string does not count, so a chain has a write.
+    fn leading_pragmas(&self) -> usize {
+        let is_pragma = |string: &&Statement| {
+            classify::begins_with(&string.sql, &["pragma"]) && !split::has_several(&string.sql)
+        };
+        let before_last = self.statements.len().saturating_sub(1);
+        self.statements[..before_last].iter().take_while(is_pragma).count()
     }
 
     /// Counts this request as one that this node runs.
@@ -116,7 +148,7 @@ const SESSION_BEGIN: &str = "BEGIN CONCURRENT and BEGIN READONLY are only for in
 /// following statements of the request would be committed one by one.
 fn has_session_begin(sql: &str) -> bool {
     classify::mentions(sql, "begin")
-        && rq_sql::split::statements(sql).any(|statement| {
+        && split::statements(sql).any(|statement| {
             let mut words = tokens(statement.text).filter(Token::is_significant);
             words.next().is_some_and(|first| first.is_word("begin"))
                 && words

@@ -308,10 +308,13 @@ impl Node {
     #[crate::boxed]
     pub async fn run<'a>(
         &'a self,
-        request: Request,
+        mut request: Request,
         route: &Route,
     ) -> Result<AcceptedRequest<'a>, Error> {
         let inner = self.open_inner()?;
+        if request.is_chain && inner.replication.consensus.rules() < rq_sqlite::RULES_12 {
+            request.keep_first_write();
+        }
         for statement in &request.statements {
             inner.screen(&statement.sql, &request.rights)?;
         }

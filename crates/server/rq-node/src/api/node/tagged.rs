@@ -110,7 +110,7 @@ impl Inner {
                 match outcome.error {
                     Some(error) => Err(Error::of_entry(error)),
                     None => {
-                        ClientScope::current().add_writes(&[id]);
+                        ClientScope::current().add_request(id, &outcome);
                         Ok(AcceptedRequest::from_write(outcome.results, index, served_by.cloned()))
                     }
                 }

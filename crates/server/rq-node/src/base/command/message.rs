@@ -103,6 +103,8 @@ struct RequestMessage {
     statements: Vec<StatementMessage>,
     #[prost(message, optional, tag = "4")]
     session: Option<SessionMessage>,
+    #[prost(uint64, tag = "5")]
+    chain_settings: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -184,6 +186,7 @@ impl ValueMessage {
 const MODE_EXECUTE: u32 = 0;
 const MODE_UNIFIED: u32 = 1;
 const MODE_SESSION: u32 = 2;
+const MODE_CHAIN: u32 = 3;
 const KIND_VACUUM: u32 = 1;
 const KIND_ANALYZE: u32 = 2;
 const KIND_OPTIMIZE: u32 = 3;
@@ -225,13 +228,14 @@ impl From<&Command> for CommandMessage {
 
 impl From<&EntryRequest> for RequestMessage {
     fn from(request: &EntryRequest) -> Self {
-        let (mode, session) = match request.mode {
-            Mode::Execute => (MODE_EXECUTE, None),
-            Mode::Unified => (MODE_UNIFIED, None),
-            Mode::Session(state) => (MODE_SESSION, Some(state.into())),
+        let (mode, session, chain_settings) = match request.mode {
+            Mode::Execute => (MODE_EXECUTE, None, 0),
+            Mode::Unified => (MODE_UNIFIED, None, 0),
+            Mode::Session(state) => (MODE_SESSION, Some(state.into()), 0),
+            Mode::Chain { settings } => (MODE_CHAIN, None, settings as u64),
         };
         let statements = request.statements.iter().map(Into::into).collect();
-        Self { mode, transaction: request.transaction, statements, session }
+        Self { mode, transaction: request.transaction, statements, session, chain_settings }
     }
 }
 
@@ -356,6 +360,9 @@ impl TryFrom<RequestMessage> for EntryRequest {
             MODE_EXECUTE => Mode::Execute,
             MODE_UNIFIED => Mode::Unified,
             MODE_SESSION => Mode::Session(message.session.unwrap_or_default().into()),
+            MODE_CHAIN => Mode::Chain {
+                settings: usize::try_from(message.chain_settings).unwrap_or(usize::MAX),
+            },
             _ => return Err(CommandError::Damaged("its mode is unknown".to_owned())),
         };
         let statements = message.statements.into_iter().map(Into::into).collect();

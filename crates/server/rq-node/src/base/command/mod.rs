@@ -120,6 +120,15 @@ pub(crate) enum Work {
 }
 
 impl Work {
+    /// Whether the work can be applied only under rules 12 or newer.
+    pub(crate) fn needs_rules_12(&self) -> bool {
+        self.is_chain()
+    }
+
+    fn is_chain(&self) -> bool {
+        matches!(self, Self::Batch(requests) if Operation::Batch(requests).chain().is_some())
+    }
+
     /// Whether the effect of the work may depend on the version of SQLite.
     pub(crate) fn runs_sql(&self) -> bool {
         match self {
@@ -382,8 +391,9 @@ impl Command {
         &self.tags
     }
 
-    /// The sender of a request, if it is known.
+    /// The sender of a request, or of a chain's write with this number, if it is known.
     pub(crate) fn origin(&self, request: usize) -> Option<&Origin> {
+        let request = if self.work.is_chain() { 0 } else { request };
         self.origins.get(request).filter(|origin| **origin != Origin::default())
     }
 
@@ -589,6 +599,11 @@ mod tests {
         vec![
             EntryRequest { mode: Mode::Execute, transaction: true, statements: vec![statement] },
             EntryRequest { mode: Mode::Unified, transaction: false, statements: Vec::new() },
+            EntryRequest {
+                mode: Mode::Chain { settings: 2 },
+                transaction: false,
+                statements: Vec::new(),
+            },
         ]
     }
 

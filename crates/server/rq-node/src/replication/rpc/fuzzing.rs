@@ -114,6 +114,7 @@ fn requests() -> Vec<Bytes> {
         min_index: Some(4),
         session: None,
         unless_changed: None,
+        is_chain: false,
         describes: false,
     };
     // The samples that a release has recorded must not change, so newer fields go into another.

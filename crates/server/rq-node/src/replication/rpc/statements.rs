@@ -59,6 +59,7 @@ impl EncodedRequest {
                 session,
                 unless_changed,
                 is_restricted,
+                is_chain: request.is_chain,
             }
             .encode_to_vec()
         } else {
@@ -98,6 +99,7 @@ impl EncodedRequest {
                 session,
                 unless_changed,
                 is_restricted,
+                is_chain,
                 ..
             } = decode(rest)?;
             let rights = if may_load && !is_restricted { Rights::Unrestricted } else { rights };
@@ -108,6 +110,7 @@ impl EncodedRequest {
                 timeout,
                 session,
                 unless_changed,
+                is_chain,
                 ..Request::execute(statements, rights)
             });
         }
@@ -126,6 +129,7 @@ impl EncodedRequest {
             session: message.session.map(Into::into),
             describes: message.describes,
             unless_changed: None,
+            is_chain: false,
         })
     }
 
@@ -189,6 +193,9 @@ struct WriteMessage {
     unless_changed: Option<u64>,
     #[prost(bool, tag = "16")]
     is_restricted: bool,
+    /// Sent only once all members know rules 12.
+    #[prost(bool, tag = "17")]
+    is_chain: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

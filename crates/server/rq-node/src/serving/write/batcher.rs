@@ -15,7 +15,7 @@
 //!    whose deadline has passed or whose grants do not suffice (`grants`), stamps the rest and proposes the entry.
 //! 3. When the entry is applied, each request gets its own result (`in_flight`).
 //!
-//! Some requests get an entry of their own: maintenance, requests that contain the word ROLLBACK, and those
+//! Some requests get an entry of their own: maintenance, chains, requests that contain the word ROLLBACK, and those
 //! known to end the transaction of their whole entry. If a request ends it unexpectedly, the whole entry has to
 //! run again; entries then stay small for a while (`disruptive`).
 //!
@@ -38,7 +38,7 @@ use std::{
 };
 
 use rq_history::{Origin, WriteId};
-use rq_sqlite::{EntryRequest, Maintenance, MountState, Readers, Zone};
+use rq_sqlite::{EntryRequest, Maintenance, Mode, MountState, RULES_12, Readers, Zone};
 use rq_sync::lock;
 use tokio::{
     sync::{Notify, Semaphore, mpsc, oneshot},
@@ -339,8 +339,12 @@ impl Batcher {
         since: Instant,
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
-        let is_exclusive =
-            !matches!(&item, WriteItem::Request(request, ..) if !mentions_rollback(request));
+        let is_exclusive = match &item {
+            WriteItem::Request(request, ..) => {
+                mentions_rollback(request) || matches!(request.mode, Mode::Chain { .. })
+            }
+            _ => true,
+        };
         let deadline = timeout.map(|timeout| since + timeout);
         let units = u32::try_from(bytes / BACKLOG_UNIT_BYTES + 1).unwrap_or(u32::MAX);
         let permit = Arc::clone(&self.backlog).acquire_many_owned(units.min(self.backlog_units));
@@ -392,7 +396,10 @@ impl Batcher {
             && proposed.outcome.error.is_none()
             && !proposed.outcome.is_deferred
         {
-            scope.add_writes(&[WriteId::of_request(proposed.index, proposed.request)]);
+            scope.add_request(
+                WriteId::of_request(proposed.index, proposed.request),
+                &proposed.outcome,
+            );
         }
         wait_result.unwrap_or_else(|_| {
             Err(Error::OutcomeUnknown(
@@ -631,7 +638,7 @@ impl BatchLoop {
             tags.iter().map(|tag| tag.unwrap_or_default()).collect()
         };
         let (rules, may_lead) = self.consensus.rules_for(self.stamper.environment().sqlite());
-        if work.runs_sql() && !may_lead {
+        if work.runs_sql() && !may_lead || work.needs_rules_12() && rules < RULES_12 {
             return Waiter::refuse_all(waiters, &Error::LeaderNotFound);
         }
         let payload = match self.space.allowance_for(&work, bytes) {

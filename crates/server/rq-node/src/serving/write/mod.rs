@@ -39,7 +39,7 @@ use rq_sqlite::{EntryRequest, Maintenance, Mode, TimedOutcome};
 
 use self::parts::RequestPart;
 use crate::{
-    Error, Request, RequestKind,
+    Error, Request,
     base::{
         BaseLayer,
         command::tag::Tag,
@@ -92,16 +92,17 @@ impl Writes {
     /// fit into one entry.
     pub(crate) async fn propose(
         &self,
-        request: Request,
+        mut request: Request,
         tag: Option<Tag>,
     ) -> Result<ProposalOutcome, Error> {
-        let Request { kind, statements, rights, transaction, mut timeout, session, .. } = request;
+        // On a full disk, a delete must not be refused because of the writes after it.
+        if request.is_chain && self.admit_as(|| SpaceUse::of_request(&request.statements)).is_err()
+        {
+            request.keep_first_write();
+        }
+        let mode = request.mode();
+        let Request { statements, rights, transaction, mut timeout, session, .. } = request;
         let unless_changed = request.unless_changed;
-        let mode = match (session, kind) {
-            (Some(state), _) => Mode::Session(state),
-            (None, RequestKind::Execute) => Mode::Execute,
-            (None, _) => Mode::Unified,
-        };
         let request = EntryRequest { mode, transaction, statements };
         let unsettled = self.admission.unsettled.add();
 
@@ -140,7 +141,8 @@ impl Writes {
         let texts = self.shapes.slow.texts(&request.statements);
         let mut proposed = match parts::of(&request) {
             // Only this path checks grants. They allow nothing that would need another.
-            _ if turn.grants().is_some() => {
+            // A chain is never split.
+            _ if turn.grants().is_some() || matches!(mode, Mode::Chain { .. }) => {
                 accepted(self.batcher.propose(request, tag, timeout, turn.clone()).await?)?
             }
             _ if let Some(mark) = unless_changed => {

@@ -234,6 +234,10 @@ fn complete(write: &mut Write, id: EntryId, command: &Command) {
     write.time_ms = command.clock_ms();
     write.origin = command.origin(request).cloned();
     match command.entry(id).operation {
+        operation if let Some(chain) = operation.chain() => {
+            let strings = chain.link(request).into_iter().flatten();
+            write.statements = shorten_statements(strings.map(|string| string.sql.as_str()));
+        }
         Operation::Batch(requests) => {
             let statements =
                 requests.get(request).into_iter().flat_map(|request| &request.statements);
