@@ -137,3 +137,58 @@ fn a_migration_does_not_read_the_schema_after_each_statement() {
     desk.run("rqsh --keep-going -y -f m.sql");
     assert_eq!(node.value("SELECT count(*) FROM c"), 0);
 }
+
+/// The index of the last entry in the node's log.
+fn last_index(node: &Node) -> u64 {
+    let response = node.post("/db/execute?raft_index", r#"["DELETE FROM t WHERE 0"]"#);
+    response.json()["raft_index"].as_u64().unwrap()
+}
+
+#[test]
+fn an_undo_without_a_trial_is_repeated_with_one_if_it_fails() {
+    let (node, desk) = start(
+        &["-limit-write-steps", "100000"],
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, size CHECK (length(hex(zeroblob(size))) >= 0), name);
+         CREATE UNIQUE INDEX names ON t (lower(name));
+         INSERT INTO t VALUES (1, 0, 'a'), (2, 0, 'b')",
+    );
+    let write = |sql: &str| {
+        node.post("/db/execute", json!([sql]).to_string()).header("X-Rq-Write").unwrap().to_owned()
+    };
+    let entries_of_undo = |id: &str| {
+        let before = last_index(&node);
+        desk.ok(&format!("rqctl undo --yes {id}"));
+        last_index(&node) - before - 1
+    };
+    assert_eq!(entries_of_undo(&write("UPDATE t SET name = name || id")), 1);
+
+    // Only SQLite sees this conflict, and the trial names its row.
+    let id = write("UPDATE t SET name = 'c' || id");
+    write("INSERT INTO t VALUES (3, 0, 'B')");
+    let (code, output) = desk.run(&format!("rqctl undo --yes {id}"));
+    assert!(code != 0 && output.contains("UNIQUE"), "{output}");
+    assert_eq!(node.value("SELECT group_concat(name) FROM t WHERE id > 0"), "c1,c2,B");
+
+    // The constraint costs more than the budget of an untried entry.
+    node.execute(r#"["PRAGMA ignore_check_constraints = ON", "UPDATE t SET size = 5000000"]"#);
+    assert_eq!(entries_of_undo(&write("UPDATE t SET size = 0")), 2);
+    assert_eq!(node.value("SELECT min(size) FROM t"), 5_000_000);
+}
+
+#[test]
+fn a_batch_names_a_range_of_rows_if_most_of_them_match() {
+    let (node, desk) = start(
+        &[],
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, n);
+         INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 3000)
+         SELECT i, 0 FROM n WHERE i % 10",
+    );
+    let matches = "iif(id <= 2000, id % 7, id % 7 = 0)";
+    desk.ok(&format!("rqctl batch --yes --max-rows 100 'UPDATE t SET n = n + 1 WHERE {matches}'"));
+    assert_eq!(node.value(&format!("SELECT count(*) FROM t WHERE n <> ({matches} > 0)")), 0);
+
+    let history = desk.ok("rqctl history --limit 100 -o json");
+    assert!(history.contains("BETWEEN ?3 AND ?4") && history.contains(") IN (SELECT"), "{history}");
+    desk.ok("rqctl undo --yes --like $(rqctl history --limit 1 -o name)");
+    assert_eq!(node.value("SELECT max(n) FROM t"), 0);
+}

@@ -551,8 +551,11 @@ impl Writer {
         if undo.base != self.base() {
             plan.fail_as_stale();
         }
+        let budget = entry.settings.budget;
         let entry = Entry { settings: undo::SETTINGS, ..*entry };
-        self.apply_requests(&entry, plan, 1, |session, plan| undo::run_entry(session, plan, undo))
+        self.apply_requests(&entry, plan, 1, |session, plan| {
+            undo::run_entry(session, plan, undo, budget)
+        })
     }
 
     /// Calls `run` for an entry of `count` requests, and repeats the attempt until the plan no longer changes.

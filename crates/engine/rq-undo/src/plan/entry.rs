@@ -36,6 +36,9 @@ pub struct UndoEntry {
     /// What to do after the rows are changed.
     #[prost(message, repeated, tag = "10")]
     pub last_steps: Vec<Step>,
+    /// Whether the leader has not run the entry in a trial, so that it needs a budget. Needs apply rules 12.
+    #[prost(bool, tag = "11")]
+    pub is_untried: bool,
 }
 
 impl UndoEntry {

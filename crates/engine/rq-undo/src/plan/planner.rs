@@ -33,6 +33,9 @@ use crate::{landmarks::renumbered, listing::Visitor};
 pub struct Planner {
     /// The filter with which to read the pages.
     pub filter: Filter,
+    /// Whether the entry may be [untried](super::UndoEntry::is_untried). If such an entry fails, the undo must be
+    /// planned again without this, to find the rows at fault.
+    pub may_skip_trial: bool,
     /// The chosen tables, and those linked to them.
     pub(super) relevant_tables: Vec<String>,
     pub(super) selection: Selection,

@@ -212,6 +212,10 @@ impl Planner {
                 indexes: self.unverified_indexes(&entry),
                 failures_max,
             };
+            if self.may_skip_trial && !self.needs_trial(&entry, &checks) {
+                return Ok(Some(UndoEntry { is_untried: true, ..entry }));
+            }
+
             let result = database.trial(&entry, &self.schema, &checks)?;
             if result.is_clean() || !result.misfits.is_empty() {
                 entry.mark.is_whole &= !result.has_moved_documents;
@@ -233,6 +237,30 @@ impl Planner {
             format!("each skipped row put further rows in conflict, {TRIALS_MAX} times in a row");
         self.selection.refuse(self.selection.refusal_with_restore(message));
         Ok(None)
+    }
+
+    /// Whether a trial could find anything that does not simply make the entry fail. The entry itself compares each
+    /// row, and SQLite checks the constraints.
+    fn needs_trial(&self, entry: &UndoEntry, checks: &Checks<'_>) -> bool {
+        let report = &self.selection.report;
+        let may_only_be_shown = self.selection.request.dry_run
+            || !self.conflicts.rows.is_empty()
+            || !report.schema_conflicts.is_empty()
+            || !report.stale_indexes.is_empty()
+            || !report.hidden.is_empty();
+        let changes_more_than_rows = !entry.creates.is_empty()
+            || !entry.drops.is_empty()
+            || !entry.indexes.is_empty()
+            || entry.has_steps();
+        let has_checks = checks.references.iter().any(|check| !check.keys.is_empty())
+            || !checks.returning_keys.is_empty()
+            || !checks.indexes.is_empty();
+        // A virtual table runs statements of its own, which the budget of an untried entry does not count.
+        let changes_virtual_table = self.full_text_tables.iter().any(|virtual_table| {
+            entry.tables.iter().any(|table| table.name == self.schema.tables[*virtual_table].name)
+        });
+
+        may_only_be_shown || changes_more_than_rows || has_checks || changes_virtual_table
     }
 
     pub(super) fn settle_conflicts(&mut self) {

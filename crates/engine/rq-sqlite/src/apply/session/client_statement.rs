@@ -15,6 +15,7 @@ use crate::{
         statements::{ClientStatement, CompileError},
     },
     connection::hooks,
+    entry::Budget,
     error::SqliteError,
     functions::ChargedPatterns,
     ids,
@@ -155,6 +156,39 @@ impl WriterConnection {
         let compiles = facts.uses_virtual_tables || facts.alters;
         Account::open(Charge::values(self.page_size as usize, max_bytes))
             .with_compiler(compiles && self.rules >= RULES_8)
+    }
+
+    /// Runs compiled statements that change one row and fire no trigger, and subtracts their cost from `budget`.
+    ///
+    /// Such statements have few steps. But the expressions of constraints and indexes can take any time and memory
+    /// within those steps.
+    pub(crate) fn within_budget<T>(
+        &mut self,
+        budget: &mut Budget,
+        action: impl FnOnce(&Self) -> Result<T, SqliteError>,
+    ) -> Result<T, SqliteError> {
+        let failed_allocations = memory::failed_allocations();
+        let _account = self.open_account(&StatementFacts::default(), budget.memory);
+        let is_counted = budget.steps > 0;
+        if is_counted {
+            cost::start(budget.steps);
+            std::mem::take(&mut self.patterns).enter();
+        }
+
+        let result = action(self).map_err(|error| error.with_refused_size(failed_allocations));
+
+        let mut is_exceeded = false;
+        if is_counted {
+            self.patterns = ChargedPatterns::leave();
+            budget.steps =
+                budget.steps.saturating_sub(cost::finish().div_ceil(cost::UNITS_PER_STEP));
+            is_exceeded = budget.steps == 0;
+        }
+        match result {
+            Ok(_) if memory::has_refused() => Err(memory::refused()),
+            Ok(_) if is_exceeded => Err(SqliteError::interrupted()),
+            result => result,
+        }
     }
 
     /// Calls [`column_names::view_with_random_name`] within the memory limit of a statement.

@@ -1,8 +1,9 @@
 //! Applies the entry of an undo, which needs rules 7. The statements here and in `rows` and `full_text` decide the
 //! pages, so they are part of those rules. Likewise, `steps` and `rebuild` are part of rules 8.
 //!
-//! No trigger and no action of a foreign key fires, because their effects are among the rows. Only the disk space has a
-//! budget: the work is that of writes which had one, and the leader has run the entry once already (`trial`).
+//! No trigger and no action of a foreign key fires, because their effects are among the rows. If the leader has run the
+//! entry once already (`trial`), only its disk space has a budget. Under rules 12, an undo of plain rows skips the trial,
+//! and has the budgets of a request instead.
 
 mod full_text;
 mod rebuild;
@@ -12,7 +13,7 @@ mod steps;
 pub(crate) mod trial;
 
 use rq_history::{Definition, Note, NoteKind, row};
-use rq_sql::{ValueRef, frozen::quoting::quote_identifier};
+use rq_sql::{ErrorKind, ValueRef, frozen::quoting::quote_identifier};
 use rq_undo::plan::{TrialResult, UndoEntry};
 use rusqlite::{config::DbConfig, ffi};
 
@@ -42,10 +43,11 @@ pub(super) fn run_entry(
     session: &mut WriterConnection,
     plan: &mut Plan,
     undo: &UndoEntry,
+    budget: Budget,
 ) -> Result<Vec<RequestOutcome>, Stop> {
     // An undo has a statement for each row, so it needs the interior pages in the cache.
     set_early_spill(session.connection(), session.rules() >= RULES_11)?;
-    let result = run(session, undo, 1);
+    let result = run(session, undo, 1, undo.is_untried.then_some(budget));
     set_early_spill(session.connection(), false)?;
 
     let reason = match result {
@@ -57,7 +59,8 @@ pub(super) fn run_entry(
         Err(error) if error.is_local() => return Err(error.into()),
         Err(error) => error.message,
     };
-    plan.fail(rq_sql::ErrorKind::Other, &reason);
+    // The kind tells the leader that a trial can explain the failure.
+    plan.fail(if undo.is_untried { ErrorKind::Constraint } else { ErrorKind::Other }, &reason);
     Err(Stop::Retry)
 }
 
@@ -66,13 +69,14 @@ fn run(
     session: &mut WriterConnection,
     undo: &UndoEntry,
     failures_max: usize,
+    budget: Option<Budget>,
 ) -> Result<TrialResult, SqliteError> {
     // A reload before and after keeps the virtual tables and the cached statements independent of a trial.
     session.schema_changed();
     session.begin_request(0, SETTINGS)?;
     session.connection().set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, false)?;
     let files = SpaceCounter::of(session.connection()).count_temporary_files(0);
-    let result = run_without_triggers(session, undo, failures_max);
+    let result = run_without_triggers(session, undo, failures_max, budget);
     drop(files);
     let result = within_space(session, result);
     session.changes.end_statement();
@@ -96,6 +100,7 @@ fn run_without_triggers(
     session: &mut WriterConnection,
     undo: &UndoEntry,
     failures_max: usize,
+    budget: Option<Budget>,
 ) -> Result<TrialResult, SqliteError> {
     let mut result = TrialResult::default();
     for definition in &undo.creates {
@@ -114,7 +119,7 @@ fn run_without_triggers(
         .iter()
         .map(|update| full_text::remove_documents(session, update))
         .collect::<Result<_, _>>()?;
-    let mut writer = RowWriter::new(undo);
+    let mut writer = RowWriter::new(undo, budget);
     for (position, change) in row::changes(&undo.rows, &undo.tables).enumerate() {
         let change = change.map_err(|error| malformed(&error.to_string()))?;
         if !is_rebuilt[change.table]

@@ -9,7 +9,8 @@ use rusqlite::ffi;
 
 use super::{compile, execute, malformed, query};
 use crate::{
-    apply::session::WriterConnection, error::SqliteError, statement::prepared::PreparedStatement,
+    apply::session::WriterConnection, entry::Budget, error::SqliteError,
+    statement::prepared::PreparedStatement,
 };
 
 /// How many pairs of compiled statements are kept. Updates can differ in any subset of the columns.
@@ -30,12 +31,14 @@ pub(super) struct RowWriter<'a> {
     undo: &'a UndoEntry,
     statements: BTreeMap<Vec<usize>, ChangeStatements>,
     moved: Vec<MovedRows<'a>>,
+    /// What is left of the budget, if the undo has one.
+    budget: Option<Budget>,
 }
 
 impl<'a> RowWriter<'a> {
-    pub(super) fn new(undo: &'a UndoEntry) -> Self {
+    pub(super) fn new(undo: &'a UndoEntry, budget: Option<Budget>) -> Self {
         let moved = undo.tables.iter().map(|table| (table, BTreeMap::new())).collect();
-        Self { undo, statements: BTreeMap::new(), moved }
+        Self { undo, statements: BTreeMap::new(), moved, budget }
     }
 
     pub(super) fn finish(self) -> Vec<MovedRows<'a>> {
@@ -62,13 +65,18 @@ impl<'a> RowWriter<'a> {
                 entry.insert(ChangeStatements::new(session, table, change, &key)?)
             }
         };
-        let result = if change.operation == Operation::Insert {
+        let mut write = |session: &WriterConnection| {
+            if change.operation != Operation::Insert {
+                return statements.compare_and_write(table, change, &key);
+            }
             // SQLite chooses random row IDs once the highest possible one is taken.
             let _random = session.make_random_deterministic();
             let highest = self.undo.highest_rowids.get(change.table).copied().unwrap_or_default();
             statements.insert(change, highest, &mut self.moved[change.table]).map(Ok)
-        } else {
-            statements.compare_and_write(table, change, &key)
+        };
+        let result = match &mut self.budget {
+            Some(budget) => session.within_budget(budget, write),
+            None => write(session),
         };
         match result {
             Err(error) if !error.is_local() && session.is_in_transaction() => {

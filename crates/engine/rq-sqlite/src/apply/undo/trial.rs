@@ -115,6 +115,7 @@ impl Database for WriterConnection {
                 session,
                 &UndoEntry { drops: Vec::new(), ..entry.clone() },
                 checks.failures_max,
+                None,
             )?;
             if !result.is_clean() {
                 return Ok(result);

@@ -122,7 +122,7 @@ pub(crate) enum Work {
 impl Work {
     /// Whether the work can be applied only under rules 12 or newer.
     pub(crate) fn needs_rules_12(&self) -> bool {
-        self.is_chain()
+        self.is_chain() || matches!(self, Self::Undo(undo) if undo.is_untried)
     }
 
     fn is_chain(&self) -> bool {

@@ -3,6 +3,9 @@
 //! The history is read without the write lock. The lock is held only for the last few entries, the trial and the commit,
 //! so other writes wait for a time that depends on the undo alone. Correctness does not depend on the lock: the entry
 //! takes effect only directly after the last entry that the plan has seen.
+//!
+//! Most undos need no trial, because their entry checks everything itself. If such an entry fails, the undo is planned
+//! again with a trial, which finds all the rows at fault.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -12,7 +15,10 @@ use rq_history::{
     document::{UndoOutcome, UndoReport, UndoRequest},
 };
 use rq_security::Credentials;
-use rq_sqlite::{EntryRequest, LocalError, Mode, UndoError, Writer, versioned_extensions};
+use rq_sql::ErrorKind;
+use rq_sqlite::{
+    EntryRequest, LocalError, Mode, RULES_12, UndoError, Writer, versioned_extensions,
+};
 use rq_undo::plan::{Plan, Planner, Selection, UndoEntry};
 
 use super::search::Search;
@@ -80,11 +86,12 @@ impl Undo<'_> {
     pub(crate) async fn run(self) -> Result<UndoResponse, Error> {
         let Transactions { writes, reads, base, .. } = self.transactions;
         let _planning = base.memory.planner_permit.acquire().await;
+        let mut needs_trial = false;
         for _ in 0..ATTEMPTS_MAX {
             writes.admit()?;
             writes.kind.check_accepts_sql()?;
             reads.sync(ROUND_TIMEOUT).await?;
-            if let Some(response) = Box::pin(self.attempt()).await? {
+            if let Some(response) = Box::pin(self.attempt(&mut needs_trial)).await? {
                 return Ok(response);
             }
         }
@@ -96,7 +103,7 @@ impl Undo<'_> {
     }
 
     /// Returns `None` if nothing was done, and the undo must be planned again.
-    async fn attempt(&self) -> Result<Option<UndoResponse>, Error> {
+    async fn attempt(&self, needs_trial: &mut bool) -> Result<Option<UndoResponse>, Error> {
         let Transactions { writes, reads, state, base, .. } = self.transactions;
         let mut search = Search::new(reads, self.credentials.clone());
         let (selection, mut next) = match self.select(&mut search).await? {
@@ -135,7 +142,9 @@ impl Undo<'_> {
 
         let lock = self.lock().await?;
         let last = self.on_writer(|writer| writer.base()).await?;
-        let planner = search.scan(planner.filter.clone(), next..=last, planner).await?;
+        let mut planner = search.scan(planner.filter.clone(), next..=last, planner).await?;
+        planner.may_skip_trial =
+            !*needs_trial && self.transactions.replication.consensus.rules() >= RULES_12;
         let clock_ms = base.environment.clock.now_ms();
         let Plan { mut report, entry, skipped_rows } =
             match self.run_trial(move |writer| writer.plan_undo(*planner, last, clock_ms)).await? {
@@ -144,7 +153,7 @@ impl Undo<'_> {
                 Err(error) => return failure(error),
             };
         if let Some(entry) = entry {
-            let Some(id) = self.propose(entry).await? else { return Ok(None) };
+            let Some(id) = self.propose(entry, needs_trial).await? else { return Ok(None) };
             drop(lock);
             writes.hosting.wait_until_visible(id.index).await;
             (report.outcome, report.id) = (UndoOutcome::Done, Some(id));
@@ -182,8 +191,12 @@ impl Undo<'_> {
             .await
     }
 
-    /// Returns `None` if another entry came first.
-    async fn propose(&self, entry: UndoEntry) -> Result<Option<WriteId>, Error> {
+    /// Returns `None` if another entry came first, or if the entry has failed and `needs_trial`.
+    async fn propose(
+        &self,
+        entry: UndoEntry,
+        needs_trial: &mut bool,
+    ) -> Result<Option<WriteId>, Error> {
         let Transactions { writes, state, .. } = self.transactions;
         writes.admit()?;
         let bytes = entry.encoded_len();
@@ -195,6 +208,10 @@ impl Undo<'_> {
         match proposed.outcome.error {
             None => Ok(Some(WriteId::of_request(proposed.index, 0))),
             Some(_) if proposed.index != expected => Ok(None),
+            Some(reason) if reason.kind == ErrorKind::Constraint => {
+                *needs_trial = true;
+                Ok(None)
+            }
             Some(reason) => Err(Error::of_entry(reason)),
         }
     }
