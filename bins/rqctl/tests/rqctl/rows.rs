@@ -95,7 +95,7 @@ fn load(name: &str, text: &[u8], words: &[&str]) -> (Outcome, Vec<String>) {
 #[test]
 fn every_file_format_yields_the_same_rows() {
     let expected =
-        ["(name,id,price) \"Zoë\" \"007\" \"1234.5\"", "(name,id,price) \"\" \"2\" null"];
+        ["(name,id,price) \"Zoë\" 7 \"1234.5\"", "(name,id,price) \"\" 2 null"];
     for (name, text, words) in [
         ("a.csv", "name,ID,net,price\nZoë,007,9,1234.5\n\"\",2,,\n", &[][..]),
         ("a.csv", "\u{feff}name;id;price;;\r\nZoë;007;1.234,5;;\r\n\"\";2;;;\r\n;;;;\r\n", &[]),
@@ -249,7 +249,7 @@ fn a_rejected_row_stops_the_load_with_advice_to_resume() {
     let (ended, written) = load("a.csv", text, &["--skip-rows", "4"]);
     assert_eq!(
         (ended.code, written),
-        (Some(0), vec!["(id,name) \"5\" \"e\"".to_owned()]),
+        (Some(0), vec!["(id,name) 5 \"e\"".to_owned()]),
         "{ended:?}"
     );
     let (ended, _) = load("a.csv", b"id,name\n1,bad\n", &[]);
@@ -263,7 +263,7 @@ fn rejected_rows_are_saved_with_the_reason_and_can_be_reloaded() {
             "a.csv",
             "\u{feff}id;name;price\r\n1;\"a\r\nb\";1,5\r\n2;bad;2,5\r\n3\r\n4;d;\r\n",
             "\u{feff}_rejected;id;name;price\n\"CHECK constraint failed: b\";2;bad;2,5\n\"the row has 1 value instead of 3; use --ragged if the rows differ in length\";3\n",
-            "(id,name,price) \"2\" \"good\" \"2.5\"",
+            "(id,name,price) 2 \"good\" \"2.5\"",
         ),
         (
             "a.ndjson",

@@ -161,7 +161,11 @@ impl<'a> Builder<'a> {
         let Self { job, checked, .. } = *self;
         for (column, value) in &mut cells {
             let column = &checked.table.columns[*column];
-            *value = column.value(mem::take(value), checked.mark, job.rows.mixed)?;
+            *value = match column.plain_integer(value) {
+                // The triggers of a view see a value without any conversion.
+                Some(integer) if !checked.table.is_view => Value::Integer(integer),
+                _ => column.value(mem::take(value), checked.mark, job.rows.mixed)?,
+            };
         }
 
         if job.form.format == Format::Ndjson {

@@ -58,7 +58,7 @@ impl Decimals {
     /// Records `text`, which is `number` in SQL notation.
     fn note(&mut self, number: &str, text: &str, line: usize) {
         let Some((_, places)) = number.split_once('.') else { return };
-        if places.contains(['e', 'E']) {
+        if number::has_exponent(places) {
             return;
         }
         self.varies |= *self.first.get_or_insert(places.len()) != places.len();
@@ -93,7 +93,8 @@ pub(crate) struct ColumnStats {
     pub(crate) decimals: [Decimals; 2],
     /// Numbers like 12E3, which are codes unless the column has other real numbers.
     pub(crate) bare_exponents: Tally,
-    /// The number of values that parse both as numbers and as IP addresses, like 192.168.100.200.
+    /// The number of values that parse both as numbers and as IP addresses, like 192.168.100.200, up to the first that
+    /// does not.
     addresses: usize,
     pub(crate) integers: usize,
     /// Integers that a REAL may round.
@@ -207,14 +208,15 @@ impl ColumnStats {
             return self.note_string(whole, line);
         };
         self.numbers += 1;
-        self.addresses += usize::from(text.parse::<Ipv4Addr>().is_ok());
+        self.addresses +=
+            usize::from(self.addresses == self.values && text.parse::<Ipv4Addr>().is_ok());
         self.commas.note(text, line);
         if is_padded {
             self.padded.add(text, line);
         }
         let number = reading.with(Mark::Point).or(reading.with(Mark::Comma)).unwrap_or(text);
         let leading = number.trim_start_matches('-').bytes().take_while(u8::is_ascii_digit).count();
-        let is_in_range = !number.contains(['e', 'E']) || exact::number(number).is_some();
+        let is_in_range = !number::has_exponent(number) || exact::number(number).is_some();
         if is_padded || text.starts_with('+') || leading > DIGITS_MAX || !is_in_range {
             self.codes.add(text, line);
         }
@@ -224,7 +226,7 @@ impl ColumnStats {
         }
         for mark in [Mark::Point, Mark::Comma] {
             let Some(number) = reading.with(mark) else { continue };
-            self.has_real[mark as usize] |= number.contains(['.', 'e', 'E']);
+            self.has_real[mark as usize] |= !is_integer(number);
             self.decimals[mark as usize].note(number, text, line);
             if number != text && !digits.starts_with('.') {
                 self.localized[mark as usize].add(text, line);
@@ -240,7 +242,7 @@ impl ColumnStats {
     /// Records how much precision a number in SQL notation needs.
     fn note_digits(&mut self, number: &str, line: usize) {
         let unsigned = number.trim_start_matches(['-', '+', '0']);
-        let is_integer = !unsigned.contains(['.', 'e', 'E']);
+        let is_integer = is_integer(unsigned);
         self.integers += usize::from(is_integer);
         if is_integer && unsigned.len() <= REAL_DIGITS {
             return;
@@ -316,6 +318,11 @@ pub(crate) fn truth(text: &[u8]) -> Option<bool> {
 /// Parses bytes as PostgreSQL exports them, such as `\x00ff`.
 pub(crate) fn postgres_bytes(text: &[u8]) -> Option<Vec<u8>> {
     rq_sql::literal::decode_hex(text.strip_prefix(b"\\x")?)
+}
+
+/// Whether a number in SQL notation has neither a decimal point nor an exponent.
+fn is_integer(number: &str) -> bool {
+    !number.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E'))
 }
 
 /// Whether an unsigned number has an exponent but neither a point nor a sign. Programs print only large round numbers

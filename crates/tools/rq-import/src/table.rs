@@ -263,12 +263,27 @@ impl Column {
         self
     }
 
-    /// Returns the value to send for a number in SQL notation. As text, it is converted by the column's affinity, which a
-    /// column named by `--type` may lack.
-    fn number(&self, number: &str) -> Value {
+    /// Whether a number in SQL notation is left to the column's affinity, which a column named by `--type` may lack.
+    fn sends_as_text(&self, number: &str) -> bool {
         let is_long =
-            number.contains(['e', 'E']) || number.contains('.') && number.len() > SHORT_REAL_BYTES;
-        if !is_long && self.origin != Origin::Chosen {
+            number::has_exponent(number) || number.len() > SHORT_REAL_BYTES && number.contains('.');
+        !is_long && self.origin != Origin::Chosen
+    }
+
+    /// The integer that the column's affinity would make of a value, if that is certain and exact. Unlike a text, an
+    /// integer travels to the database without an allocation.
+    pub(crate) fn plain_integer(&self, value: &Value) -> Option<i64> {
+        let Value::Text(text) = value else { return None };
+        if !self.is_numeric() || self.origin == Origin::Chosen || text.len() > SHORT_REAL_BYTES {
+            return None;
+        }
+        // A REAL column would keep the sign of "-0".
+        str::from_utf8(text).ok()?.parse().ok().filter(|integer| *integer != 0 || text == b"0")
+    }
+
+    /// Returns the value to send for a number in SQL notation.
+    fn number(&self, number: &str) -> Value {
+        if self.sends_as_text(number) {
             return Value::text(number);
         }
         match number.parse() {
@@ -339,6 +354,7 @@ impl Column {
         }
         match number::read(&text) {
             Some(reading) => match reading.with(mark) {
+                Some(number) if number == text && self.sends_as_text(number) => Ok(value),
                 Some(number) => Ok(self.number(number)),
                 None if is_mixed => Ok(value),
                 None => Err(format!(

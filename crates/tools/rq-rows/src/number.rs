@@ -1,5 +1,7 @@
 //! Parses localized numbers, with decimal commas and thousands separators.
 
+use std::borrow::Cow;
+
 /// The decimal separator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
@@ -29,11 +31,11 @@ impl Mark {
 
 /// The possible readings of a number.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reading {
+pub enum Reading<'a> {
     /// It has the same value with either decimal separator.
-    Same(String),
+    Same(Cow<'a, str>),
     /// It is valid only with this decimal separator.
-    Only(Mark, String),
+    Only(Mark, Cow<'a, str>),
     /// Its value depends on the decimal separator.
     Either {
         /// Its value if the decimal separator is a point.
@@ -43,12 +45,12 @@ pub enum Reading {
     },
 }
 
-impl Reading {
+impl Reading<'_> {
     /// Returns the number in SQL notation, if it is valid with this decimal separator.
     pub fn with(&self, mark: Mark) -> Option<&str> {
         match (self, mark) {
-            (Self::Same(number), _)
-            | (Self::Either { point: number, .. }, Mark::Point)
+            (Self::Same(number), _) => Some(number),
+            (Self::Either { point: number, .. }, Mark::Point)
             | (Self::Either { comma: number, .. }, Mark::Comma) => Some(number),
             (Self::Only(only, number), mark) => (*only == mark).then_some(number),
         }
@@ -56,7 +58,7 @@ impl Reading {
 }
 
 /// Parses a number; `None` if the text is not one with either decimal separator.
-pub fn read(text: &str) -> Option<Reading> {
+pub fn read(text: &str) -> Option<Reading<'_>> {
     let text = text.trim();
     // Fast path: the first character rules out most texts.
     if !text.starts_with(|c: char| c.is_ascii_digit() || matches!(c, '-' | '+' | '.')) {
@@ -64,27 +66,35 @@ pub fn read(text: &str) -> Option<Reading> {
     }
 
     // Most numbers are already in SQL notation. Only three places could also be a group of thousands.
-    if let Some((whole, places)) = text.strip_prefix('-').unwrap_or(text).split_once('.')
-        && is_digits(whole)
-        && is_digits(places)
-        && places.len() != 3
-    {
-        return Some(Reading::Only(Mark::Point, text.to_owned()));
+    let unsigned = text.strip_prefix('-').unwrap_or(text);
+    let (whole, rest) = unsigned.split_at(unsigned.bytes().take_while(u8::is_ascii_digit).count());
+    match rest.strip_prefix('.') {
+        _ if whole.is_empty() => {}
+        None if rest.is_empty() => return Some(Reading::Same(text.into())),
+        Some(places) if is_digits(places) && places.len() != 3 => {
+            return Some(Reading::Only(Mark::Point, text.into()));
+        }
+        _ => {}
     }
 
     match (parse(text, '.', ','), parse(text, ',', '.')) {
-        (Some(point), Some(comma)) if point == comma => Some(Reading::Same(point)),
+        (Some(point), Some(comma)) if point == comma => Some(Reading::Same(point.into())),
         (Some(point), Some(comma)) => Some(Reading::Either { point, comma }),
-        (Some(point), None) => Some(Reading::Only(Mark::Point, point)),
-        (None, Some(comma)) => Some(Reading::Only(Mark::Comma, comma)),
+        (Some(point), None) => Some(Reading::Only(Mark::Point, point.into())),
+        (None, Some(comma)) => Some(Reading::Only(Mark::Comma, comma.into())),
         (None, None) => None,
     }
+}
+
+/// Whether a number in SQL notation has an exponent.
+pub fn has_exponent(number: &str) -> bool {
+    number.bytes().any(|byte| byte.eq_ignore_ascii_case(&b'e'))
 }
 
 /// Whether a real number in SQL notation has digits that are lost if it is stored as a REAL and printed again.
 pub fn is_rounded(number: &str) -> bool {
     // A REAL keeps any 15 digits, unless the exponent is extreme.
-    if number.len() <= 15 && !number.contains(['e', 'E']) {
+    if number.len() <= 15 && !has_exponent(number) {
         return false;
     }
     number.parse().is_ok_and(|real: f64| {
@@ -202,8 +212,8 @@ mod tests {
 
     #[test]
     fn localized_numbers_are_parsed_or_reported_as_ambiguous() {
-        let only = |mark, number: &str| Some(Reading::Only(mark, number.to_owned()));
-        let same = |number: &str| Some(Reading::Same(number.to_owned()));
+        let only = |mark, number: &str| Some(Reading::Only(mark, number.to_owned().into()));
+        let same = |number: &str| Some(Reading::Same(number.to_owned().into()));
         let either = |point: &str, comma: &str| {
             Some(Reading::Either { point: point.to_owned(), comma: comma.to_owned() })
         };

@@ -91,7 +91,9 @@ pub(crate) fn fields(row: &str, separator: u8) -> Result<Vec<Field<'_>>, FileErr
             let text = quoted[..end].replace("\"\"", "\"").into();
             (Field { text, is_quoted: true }, quoted[end + 1..].trim_start_matches(is_padding))
         } else {
-            let (text, after) = rest.split_at(rest.find(separator).unwrap_or(rest.len()));
+            // Fields are short, so a plain loop is faster than a vectorized search.
+            let length = rest.bytes().take_while(|byte| char::from(*byte) != separator).count();
+            let (text, after) = rest.split_at(length);
             if text.trim_start().starts_with('"') {
                 return Err(wrong("there is whitespace before a quote; is it part of the value?"));
             }

@@ -60,8 +60,14 @@ fn write_value(out: &mut Vec<u8>, value: &Value, strict: bool) -> Result<(), Enc
         Value::Null => out.extend_from_slice(b"null"),
         Value::Integer(integer) => json::write_integer(out, *integer),
         Value::Real(real) if !real.is_finite() => return Err(EncodeError::NotFinite),
-        // Debug always writes a point or an exponent, so it does not arrive as an integer.
-        Value::Real(real) => out.extend_from_slice(format!("{real:?}").as_bytes()),
+        Value::Real(real) => {
+            let start = out.len();
+            json::write_real(out, *real);
+            // Without a point or an exponent, it would arrive as an integer.
+            if !out[start..].iter().any(|byte| matches!(byte, b'.' | b'e')) {
+                out.extend_from_slice(b".0");
+            }
+        }
         Value::Text(text) => {
             let text = std::str::from_utf8(text).map_err(|_| EncodeError::InvalidUtf8)?;
             if !strict && blob_literal(text).is_some() {
