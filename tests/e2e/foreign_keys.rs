@@ -273,7 +273,7 @@ fn a_typed_transaction_is_enforced_and_its_drop_does_not_cascade() {
     let shown = converse(&node, typed.map(|(prompt, line)| (prompt.to_owned(), line)));
     let shown = String::from_utf8(shown).unwrap();
     assert!(
-        shown.contains("RQ_FK=false turns that off") && shown.contains("nothing has decided"),
+        shown.contains("RQ_FK=false turns that off") && shown.contains("no setting says whether"),
         "{shown}"
     );
     assert_eq!(state(&node), UNCHANGED);

@@ -71,8 +71,11 @@ pub(crate) fn explain(
 
 /// Appends a reference to the manual page that explains the error, if there is one.
 pub(crate) fn with_page(mut failure: Failure, code: Option<Code>) -> Failure {
-    let page = match code {
-        Some(Code::NotAuthorizedStatement | Code::DisallowedPragma) => "sql",
+    let reference = match code {
+        Some(Code::NotAuthorizedStatement) => {
+            "rqctl manual sql; for a user's grants, rqctl manual security"
+        }
+        Some(Code::DisallowedPragma) => "rqctl manual sql",
         Some(
             Code::BudgetExceeded
             | Code::ResultTooLarge
@@ -80,12 +83,12 @@ pub(crate) fn with_page(mut failure: Failure, code: Option<Code>) -> Failure {
             | Code::TooBig
             | Code::BodyTooLarge
             | Code::Overloaded,
-        ) => "limits",
-        Some(Code::StaleRead) => "consistency",
-        Some(Code::DiskFull) => "operation",
+        ) => "rqctl manual limits",
+        Some(Code::StaleRead) => "rqctl manual consistency",
+        Some(Code::DiskFull) => "rqctl runbook full-disk",
         _ => return failure,
     };
-    failure.message.push_str(&format!("\nSee: rqctl manual {page}"));
+    failure.message.push_str(&format!("\nSee: {reference}"));
     failure
 }
 

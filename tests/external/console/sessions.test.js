@@ -86,7 +86,7 @@ test("foreign keys are enforced, cascade only by choice, and never through DROP 
   await run(page, "INSERT INTO books VALUES (404)");
   await page.getByText('set "Foreign keys" below the SQL editor to off').waitFor();
   await run(page, "INSERT INTO books VALUES (1); DELETE FROM shelves WHERE id = 2");
-  assert.match(await top(page), /Not run: nothing has decided/);
+  assert.match(await top(page), /Not run: .* no setting says whether/);
   assert.deepEqual(await books(), [[1], [2]]);
 
   await page.getByLabel("Foreign keys").selectOption("on");

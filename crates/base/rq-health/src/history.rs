@@ -105,24 +105,22 @@ impl History {
             Some(log) if log.index < *index || log.term < *term => {
                 let lack = if log.index < *index {
                     format!(
-                        "{other} has index {index}, {own} only {}, so it lacks acknowledged writes",
-                        log.index
+                        "lacks acknowledged writes that {other} has, from index {} to {index}",
+                        log.index + 1
                     )
                 } else {
                     format!(
-                        "{other} has term {term}, {own} only {}, so it may lack acknowledged writes",
+                        "may lack acknowledged writes that {other} has, because its log ends in term {} instead of {term}",
                         log.term
                     )
                 };
                 if self.last_change <= log.index {
-                    (Relation::Behind, lack)
+                    (Relation::Behind, format!("{own} {lack}"))
                 } else {
-                    (
-                        Relation::Unrelated,
-                        format!(
-                            "{lack}, unless it was restored from there; it also has newer writes of its own"
-                        ),
-                    )
+                    let text = format!(
+                        "unless {own} was restored from {other}, it {lack}; {own} also has newer writes of its own"
+                    );
+                    (Relation::Unrelated, text)
                 }
             }
             Some(_) if self.last_change <= *index => {
@@ -169,11 +167,12 @@ impl Relation {
                 format!("let this cluster continue the archive: {release}")
             }
             Self::Behind => format!(
-                "if that cluster is lost, restore the data first: rqctl restore run {url} && {release}"
+                "if the cluster that wrote the archive no longer runs, restore the data first: \
+                 rqctl restore run {url} && {release}"
             ),
             Self::Unrelated => format!(
-                "if that cluster still runs, use another -archive. Otherwise save its data to compare, and continue the archive: \
-                 rqctl restore run {url} --to archived.sqlite && {release}"
+                "if the cluster that wrote the archive still runs, use another -archive. Otherwise save the archived data to \
+                 compare, and continue the archive: rqctl restore run {url} --to archived.sqlite && {release}"
             ),
         }
     }
@@ -209,5 +208,24 @@ mod tests {
                 "{stored:?}, {last_change}"
             );
         }
+    }
+
+    #[test]
+    fn a_comparison_names_the_side_that_lacks_writes() {
+        let at = |cluster: &str, index| LogPosition { cluster: cluster.to_owned(), index, term: 2 };
+        let text = |last_change| {
+            let logs = vec![at("new", 20), at("old", 10)];
+            let history = History { logs, last_change, ..History::default() };
+            history.compare(&at("old", 13), "the cluster", "the archive").text
+        };
+        assert_eq!(
+            text(9),
+            "the cluster lacks acknowledged writes that the archive has, from index 11 to 13"
+        );
+        assert_eq!(
+            text(15),
+            "unless the cluster was restored from the archive, it lacks acknowledged writes that the archive has, \
+             from index 11 to 13; the cluster also has newer writes of its own"
+        );
     }
 }

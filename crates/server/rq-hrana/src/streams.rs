@@ -452,7 +452,7 @@ impl EarlyBaton {
 
 /// The reason for ending a transaction whose stream was lost with `node`.
 pub(crate) fn lost(node: &str, fate: &str) -> String {
-    format!("node {node}, which had its session, {fate}")
+    format!("the session was on node {node}, which {fate}")
 }
 
 fn idle_reason(idle: Duration) -> String {

@@ -111,7 +111,7 @@ async fn probe(client: &Client, source: &str) -> Result<bool, Failure> {
 /// The refusal of a statement that could cascade.
 pub fn refusal(undecided: &Undecided) -> Failure {
     let message = format!(
-        "{undecided}, so it was not run. Add --fk to run such actions, or --fk=false to ignore foreign keys, which can \
+        "{undecided}. The statement was not run. Add --fk to run them, or --fk=false to ignore foreign keys, which can \
          leave orphans. RQ_FK=true or false decides for all tools, as does rqctl profile set NAME --fk"
     );
     Failure::new(Exit::Refused, message)

@@ -30,7 +30,7 @@ impl fmt::Display for Undecided {
         let Self { excerpt, action } = self;
         write!(
             f,
-            "nothing has decided whether foreign keys apply, and {excerpt} could run {action}"
+            "{excerpt} could run {action}, and no setting says whether such actions should run"
         )
     }
 }

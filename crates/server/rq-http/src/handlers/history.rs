@@ -18,6 +18,12 @@ const BODY_BYTES_MAX: usize = 32 << 20;
 /// The least time for which a node waits for the leader, because a large undo takes longer than an ordinary request.
 const UNDO_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
+const LISTING_REQUIREMENT: &str = "the user needs the permission backup to see all writes, or the \
+     permissions query and execute to see its own writes of the last hour";
+
+const UNDO_REQUIREMENT: &str = "the user needs the permission load to undo any write, or the \
+     permissions query and execute to undo its own writes of the last hour";
+
 /// Lists writes.
 pub(crate) async fn history(call: &HttpCall<'_>) -> Reply {
     let request = match parse_query(call.query) {
@@ -33,7 +39,7 @@ pub(crate) async fn history(call: &HttpCall<'_>) -> Reply {
             call.counted_json(serde_json::to_vec_pretty(&list).unwrap_or_default())
         }
         Ok(list) => call.counted_json(serde_json::to_vec(&list).unwrap_or_default()),
-        Err(error) => failure(call, &error),
+        Err(error) => failure(call, &error, LISTING_REQUIREMENT),
     }
 }
 
@@ -43,9 +49,11 @@ pub(crate) async fn undo(call: &mut HttpCall<'_>) -> Reply {
 }
 
 async fn try_undo(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
-    let node = call.service.node().map_err(|error| failure(call, &error))?;
+    let node = call.service.node().map_err(|error| failure(call, &error, UNDO_REQUIREMENT))?;
     let route = rq_node::Route { timeout: call.timeout().max(UNDO_TIMEOUT), ..call.route() };
-    node.permit_undo(route.credentials.as_ref()).await.map_err(|error| failure(call, &error))?;
+    node.permit_undo(route.credentials.as_ref())
+        .await
+        .map_err(|error| failure(call, &error, UNDO_REQUIREMENT))?;
     // An ignored `?dry_run` would commit the undo.
     let mut names = call.query.split('&').filter_map(|pair| pair.split('=').next());
     if let Some(name) =
@@ -58,7 +66,10 @@ async fn try_undo(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
     }
     let request =
         parse_body(&call.read_body().await?).map_err(|problem| error::bad_request(&problem))?;
-    let response = node.undo(request, &route).await.map_err(|error| failure(call, &error))?;
+    let response = node
+        .undo(request, &route)
+        .await
+        .map_err(|error| failure(call, &error, UNDO_REQUIREMENT))?;
     let mut reply = Reply::json(response.encode());
     if !response.skipped_rows.is_empty() {
         reply.content_type = Some("application/x-ndjson");
@@ -74,16 +85,15 @@ async fn try_undo(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
     Ok(error::with_code(code, Reply { status, ..reply }))
 }
 
-fn failure(call: &HttpCall<'_>, error: &Error) -> Reply {
+/// Converts an error to a reply. A user who lacks a permission is told the `requirement`.
+fn failure(call: &HttpCall<'_>, error: &Error, requirement: &str) -> Reply {
     match error {
         Error::Unauthorized(_) => {
             let scope = rq_node::ClientScope::current();
             let is_verified = scope.origin().is_some_and(|origin| !origin.user.is_empty());
-            let reason = "the user needs the permission backup to see writes, and load to undo \
-                          them; for its own writes, query and execute";
             Reply {
                 quiet: crate::server::service::is_script(&call.head.headers),
-                detail: is_verified.then(|| reason.to_owned()),
+                detail: is_verified.then(|| requirement.to_owned()),
                 ..error::unauthorized()
             }
         }

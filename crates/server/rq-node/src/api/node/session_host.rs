@@ -53,7 +53,7 @@ impl Node {
         let client = &self.open_inner()?.replication.client;
         let member = self.members().into_iter().find(|member| member.id == id);
         let member =
-            member.ok_or_else(|| Error::Unreachable(format!("{id} is not a member").into()))?;
+            member.ok_or_else(|| Error::Unreachable(format!("this node does not list {id} as a member; it may have been removed, or lost in a recovery").into()))?;
         let address = &member.raft_addr;
         // A statement may run for minutes, so the timeout alone would notice a dead machine too late.
         let unreachable = async {

@@ -298,8 +298,9 @@ pub(super) fn request_failure(error: Error, permission: &str) -> Failure {
             format!("{message}; the node is too old for this option: rqctl runbook upgrade"),
         );
     }
+    let names_permission = matches!(error, Error::Unauthorized { reason: Some(_), .. });
     let mut failure = Failure::from(error);
-    if failure.exit == Exit::Unauthorized {
+    if failure.exit == Exit::Unauthorized && !names_permission {
         _ = write!(
             failure.message,
             "\nThis needs the permission {permission}, or query and execute for your own writes of the last hour"
