@@ -105,6 +105,7 @@ fn script(shell: impl Generator, command: &Command) -> String {
 #[test]
 fn tables_of_the_manual_match_the_definitions() {
     compare("man/http-api.md", "codes", &codes());
+    compare("man/rqctl.md", "exit codes", &exit_codes());
 }
 
 /// Compares a generated table, which is between two named comments in a page, with its expected text.
@@ -130,6 +131,15 @@ fn codes() -> String {
         list_item(&format!("`{}` ({statuses}{retryable}): {}", entry.name, entry.sentence))
     });
     items.collect()
+}
+
+/// The table of the exit codes.
+fn exit_codes() -> String {
+    let mut table = "| Code | Meaning |\n|---|---|\n".to_owned();
+    for (code, meaning) in rq_terminal::exit_codes::MEANINGS {
+        writeln!(table, "| {code} | {meaning} |").unwrap();
+    }
+    table + "\n"
 }
 
 /// The scripts of the HTTP API record real responses, as a status and then the header with the code.

@@ -277,6 +277,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-security",
             "rq-sql",
             "rq-storage",
+            "rq-terminal",
         ],
     ),
 ];

@@ -9,6 +9,7 @@ use clap::{
 use rq_client::Value;
 use rq_command::cli::unless_accidental_help;
 use rq_terminal::{
+    exit_codes,
     level::ReadLevel,
     settings::{ForeignKeysFlag, Settings, duration},
     terminal::colours,
@@ -52,23 +53,7 @@ Environment (flags take precedence):
   RQ_SERVER_NAME RQ_FK
   RQ_PROFILE  (ignored if the command line gives a host that it lacks)
   RQSH_PAGER PAGER VISUAL EDITOR NO_COLOR FORCE_COLOR
-  HTTP_PROXY HTTPS_PROXY NO_PROXY  (never used for hosts on this machine)
-
-Exit codes (treat any other code as a failure):
-    0  success
-    1  failure
-    2  invalid command line, dot command or profile
-    3  SQL error
-    4  credentials are missing or wrong, or lack the permission
-    5  no node can be reached, or TLS fails
-    6  the cluster is not ready, or a read would be stale
-    7  outcome unknown: check the data before you retry, at level strong
-    8  a file is corrupt
-    9  not found
-   11  refused for safety, or not confirmed
-   12  not supported by the server's version
-  124  timeout
-  130  Ctrl-C";
+  HTTP_PROXY HTTPS_PROXY NO_PROXY  (never used for hosts on this machine)";
 
 /// The tip for a user who passes SQL as a positional argument.
 const SQL_TIP: &str = "pass SQL and dot commands with -c";
@@ -183,7 +168,8 @@ pub fn command() -> clap::Command {
         |line: &str| if line.is_empty() { "\n".to_owned() } else { format!("\n  {line}") };
     let commands = commands.lines().map(indented).collect::<String>();
     Cli::command().after_long_help(format!(
-        "{AFTER_HELP}\n\nCommands at the prompt and in scripts:{commands}"
+        "{AFTER_HELP}\n\n{}\n\nCommands at the prompt and in scripts:{commands}",
+        exit_codes::help()
     ))
 }
 

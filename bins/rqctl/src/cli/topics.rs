@@ -1,6 +1,7 @@
 //! The help topics, such as `rqctl help exit-codes`: what applies to all commands.
 
 use clap::{Arg, Command};
+use rq_terminal::exit_codes;
 
 /// The list of topics in the help of `rqctl` itself.
 pub(super) const LIST: &str = "\
@@ -22,30 +23,9 @@ Environment variables (flags take precedence):
   RQ_PROFILE  (ignored for a --host that is not in this profile)
   HTTP_PROXY HTTPS_PROXY NO_PROXY  (ignored for loopback hosts)";
 
-const EXIT_CODES: &str = "\
-Exit codes (treat any other as a failure):
-    0  success, or nothing to do
-    1  other failure
-    2  invalid command line or profile
-    3  SQL error, or the command succeeded only in part
-    4  credentials or a key are missing or wrong, or lack the permission
-    5  no node is reachable, or TLS failed
-    6  the cluster is not ready
-    7  outcome unknown: check before you retry
-    8  a file is damaged, a drill, a rehearsal or doctor found a problem, or a certificate expires
-    9  not found
-   10  another run holds the lock
-   11  refused for safety, or not confirmed
-   12  not supported by the server
-   13  with --exit-code: --dry-run would change something, or diff found a difference
-  124  timed out
-  129  SIGHUP
-  130  Ctrl-C
-  143  SIGTERM";
-
 /// The text of the topics that list no flags, for the man page.
 pub(super) fn notes() -> String {
-    [FINISH_STOP, ENVIRONMENT, EXIT_CODES].join("\n\n")
+    [FINISH_STOP, ENVIRONMENT, &exit_codes::help()].join("\n\n")
 }
 
 /// Returns a definition whose help is the topic `name`, if there is such a topic.
@@ -59,7 +39,7 @@ pub(super) fn find(root: &Command, name: &str) -> Option<Command> {
             .args(flags.filter(|flag| !is_for_connection(flag)))
             .help_template(format!("{{all-args}}\n\n{FINISH_STOP}")),
         "environment" => page.help_template(ENVIRONMENT),
-        "exit-codes" => page.help_template(EXIT_CODES),
+        "exit-codes" => page.help_template(exit_codes::help()),
         _ => return None,
     })
 }
@@ -88,7 +68,7 @@ mod tests {
         for flag in root.get_arguments().filter_map(Arg::get_long) {
             assert!(topics.contains(&format!(" --{flag}")), "{flag}:\n{topics}");
         }
-        for text in ["--password-file", FINISH_STOP, ENVIRONMENT, EXIT_CODES] {
+        for text in ["--password-file", FINISH_STOP, ENVIRONMENT, &exit_codes::help()] {
             assert!(topics.contains(text) && !overview.contains(text), "{text}");
         }
     }

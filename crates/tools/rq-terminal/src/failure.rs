@@ -4,6 +4,7 @@ use rq_api::error::{Code, Outcome};
 use rq_client::{Error, Miss};
 
 /// The exit codes. Their meanings never change; scripts should treat an unknown code as a failure.
+/// A new code also needs a row in `exit_codes::MEANINGS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {

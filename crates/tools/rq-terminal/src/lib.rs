@@ -4,7 +4,7 @@
 //! read [`level`]. [`terminal`] prints messages and prompts, escaping control characters. [`report`] prints a command's
 //! result in the requested format, and [`results`] extracts rows from a response. [`progress`] shows the progress of a
 //! transfer, and [`status_line`] that of everything else. [`long_write`] explains a wait, [`cancel`] ends a write, and
-//! [`failure`] maps errors to exit codes. [`interruption`] stops a command after one of the [`signals`], and
+//! [`failure`] maps errors to [`exit_codes`]. [`interruption`] stops a command after one of the [`signals`], and
 //! [`modes`] then puts the terminal back.
 
 pub mod keyring;
@@ -29,4 +29,5 @@ pub mod terminal;
 pub mod interruption;
 pub mod signals;
 
+pub mod exit_codes;
 pub mod failure;
