@@ -106,8 +106,8 @@ fn runbooks_name_only_the_cluster_of_the_profile() {
         let paths = ["/var/lib/rq", "/etc/rq", "/etc/default/rqd"];
         let mut defaults = paths.iter().chain(&["start rqd", "stop rqd"]);
         let has_defaults = defaults.any(|default| original.stdout.contains(default));
-        let hint = format!("`rqctl runbook {name} --profile NAME`");
-        assert_eq!(original.stdout.contains(&hint), has_defaults, "{name}");
+        let hint = format!("rqctl runbook {name} --profile NAME");
+        assert_eq!(original.stderr.contains(&hint), has_defaults, "{name}");
         assert_eq!(original.stderr.contains("default names"), has_defaults, "{name}");
 
         let adapted = succeed(&home, &format!("runbook {name} --profile blog"));

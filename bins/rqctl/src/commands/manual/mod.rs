@@ -12,7 +12,7 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use self::names::{ClusterNames, DEFAULT_NAMES};
+use self::names::{ClusterNames, names_default_service};
 use crate::manual::{PAGES, RUNBOOKS, search::search, title};
 
 /// The number of search results in the output for people. The other formats have all results.
@@ -46,11 +46,15 @@ pub(super) fn runbook(context: &Context, name: Option<&str>) -> Result<(), Failu
     if is_for_hosts && let Some(text) = names.and_then(|names| names.adapt(&report.text)) {
         report.data["text"] = json!(text);
         report.text = text;
-    } else if report.text.contains(DEFAULT_NAMES) && context.global.output == Format::Table {
-        context.say(
+    } else if is_for_hosts
+        && names_default_service(&report.text)
+        && context.global.output == Format::Table
+    {
+        context.say(&format!(
             "No instance was found beside the profile's CA file, so this runbook has the default names: the service \
-             rqd and its paths.\n",
-        );
+             rqd and its paths. For an instance, run: rqctl runbook {} --profile NAME\n",
+            report.names[0]
+        ));
     }
     context.print(&report)
 }

@@ -13,9 +13,6 @@ use crate::{
     setup::{files, host::NewHost},
 };
 
-/// Begins the paragraph with which a runbook says that it names the default service and paths.
-pub(super) const DEFAULT_NAMES: &str = "This page names the default service";
-
 /// The heading of the last section of a runbook, which applies only to the practice setup.
 const PRACTICE: &str = "\n## Practice\n";
 
@@ -82,11 +79,8 @@ impl ClusterNames {
             return None;
         }
         let steps = runbook.split(PRACTICE).next().unwrap_or_default();
-        let mut paragraphs: Vec<_> = steps
-            .split("\n\n")
-            .filter(|paragraph| !paragraph.starts_with(DEFAULT_NAMES))
-            .map(|paragraph| self.replace_words(paragraph))
-            .collect();
+        let mut paragraphs: Vec<_> =
+            steps.split("\n\n").map(|paragraph| self.replace_words(paragraph)).collect();
         paragraphs.insert(1, self.introduction.clone());
         Some(paragraphs.join("\n\n"))
     }
@@ -114,6 +108,12 @@ impl ClusterNames {
         }
         result
     }
+}
+
+/// Whether a runbook names the unit or a path of the default service.
+pub(super) fn names_default_service(runbook: &str) -> bool {
+    let default = Service { instance: None };
+    service_replacements(&default).iter().any(|(name, _)| runbook.contains(name))
 }
 
 /// The unit and the paths of the default service, each with that of `service`.
