@@ -10,7 +10,9 @@
 //!    response keeps the link good. The transport replaces a connection that stays silent.
 //! 4. After [`BROKEN_TICKS`], the link is broken until a probe succeeds.
 //!
-//! Probes must not congest a slow link, so they become rarer and smaller there ([`Pace`]).
+//! Probes must not congest a slow link, so they become rarer and smaller there ([`Pace`]). The
+//! repair of such a link is therefore noticed up to ten seconds later. Below about 32 KiB/s, the
+//! handshakes of a restarting node can make other nodes unready briefly.
 //!
 //! The times are counted in ticks, so that a process that was paused blames no link.
 
