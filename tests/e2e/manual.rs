@@ -152,11 +152,6 @@ fn production() {
 
 #[test]
 fn the_rust_example_prints_hello() {
-    // The page leaves out the module comment.
-    let (_, example) = include_str!("manual/rust_client.rs").split_once("\n\n").unwrap();
-    // The first example is for libSQL's client.
-    let shown = blocks(&read("man/connecting.md"), "rust");
-    assert_eq!(shown[1..].concat().join("\n"), example.trim_end());
     let (node, runtime) = (Node::start(), tokio::runtime::Runtime::new().unwrap());
     runtime.block_on(rust_client::hello(node.http_addr())).unwrap();
     assert_eq!(node.value("SELECT text FROM notes"), "hello");

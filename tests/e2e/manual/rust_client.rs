@@ -1,4 +1,4 @@
-//! The Rust example of `man/connecting.md`, compiled. A test checks that the page shows the rest of this file.
+//! An example of `rq-client`, to which `man/connecting.md` links: it writes a row, and reads it back.
 
 use std::error::Error;
 
