@@ -83,7 +83,7 @@ fn recover_with_archive(misses: bool) -> Recovery {
     for command in ["inspect", "run --confirm 3 --no-copy --data-dir"] {
         let output =
             desk.ok(&format!("rqctl recover {command} {}", survivor.directory().display()));
-        assert_eq!(output.contains("the archive has index"), misses, "{output}");
+        assert_eq!(output.contains("writes that the archive has"), misses, "{output}");
     }
     Recovery::save(desk, survivor)
 }
