@@ -498,7 +498,7 @@ fn the_tools_work_within_the_grants() {
         ("analyst", "rqsh -c 'SELECT * FROM customers'", "select:customers.email"),
         ("analyst", "rqctl backup create copy.db", "the user needs the permission backup"),
         ("analyst", "rqctl history", "backup to see all writes, or the permissions query and"),
-        ("analyst", "rqctl undo 1 --yes", "query and execute to undo its own writes"),
+        ("analyst", "rqctl undo 5.1 --yes", "query and execute to undo its own writes"),
         ("analyst", "rqsh -c 'DELETE FROM orders'", "rqctl manual security"),
     ] {
         let (code, output) = desk.run(&by(user, command));
