@@ -499,7 +499,7 @@ fn the_tools_work_within_the_grants() {
         ("analyst", "rqctl backup create copy.db", "the user needs the permission backup"),
         ("analyst", "rqctl history", "backup to see all writes, or the permissions query and"),
         ("analyst", "rqctl undo 5.1 --yes", "query and execute to undo its own writes"),
-        ("analyst", "rqsh -c 'DELETE FROM orders'", "rqctl manual security"),
+        ("analyst", "rqsh -c 'SELECT email FROM customers'", "rqctl manual security"),
     ] {
         let (code, output) = desk.run(&by(user, command));
         assert!(code != 0 && output.contains(text) && !output.contains("password"), "{output}");
