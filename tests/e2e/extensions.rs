@@ -260,13 +260,16 @@ fn a_changed_collation_fails_statements_but_not_the_node() {
     let mut node =
         Node::builder().flags(["-extensions-path", folder.path().to_str().unwrap()]).start();
     node.execute(
-        r#"["CREATE TABLE t (a TEXT)", "CREATE INDEX i ON t (a COLLATE by_length)", "CREATE UNIQUE INDEX sound ON t (a)",
-            "INSERT INTO t VALUES ('a'), ('bb'), ('ccc'), ('dddd'), ('eeeee')"]"#,
+        r#"["CREATE TABLE t (a TEXT)", "CREATE INDEX i ON t (a COLLATE by_length)", "CREATE UNIQUE INDEX sound ON t (a)"]"#,
     );
+    node.execute(r#"["INSERT INTO t VALUES ('a'), ('bb'), ('ccc'), ('dddd'), ('eeeee')"]"#);
     assert_eq!(node.stop(), 0);
     build(folder.path(), &SOURCE.replace("a - b", "b - a"));
     node.restart();
     let delete = ["DELETE FROM t WHERE rowid = 1"];
+    let mut desk = Desk::new();
+    desk.connect(&node);
+    assert_ne!(desk.run("rqctl undo --yes $(rqctl history --limit 1 -o name)").0, 0);
     assert!(last_error(&node, &delete).ends_with("run REINDEX"));
     assert_eq!(last_error(&node, &["BEGIN", delete[0], "COMMIT"]), "");
     assert!(last_error(&node, &["INSERT INTO t VALUES ('a')"]).contains("UNIQUE"));

@@ -56,12 +56,20 @@ pub(super) fn run_entry(
             return Ok(vec![RequestOutcome::default()]);
         }
         Ok(_) => "the rows are not as the undo expects them".to_owned(),
+        Err(error) if undo.is_untried && is_caused_by_extension(&error) => error.message,
         Err(error) if error.is_local() => return Err(error.into()),
         Err(error) => error.message,
     };
     // The kind tells the leader that a trial can explain the failure.
     plan.fail(if undo.is_untried { ErrorKind::Constraint } else { ErrorKind::Other }, &reason);
     Err(Stop::Retry)
+}
+
+/// Whether a function or a collation causes an error that looks like a local failure. It recurs on all nodes, so it
+/// must be a result, as for a client's statement (`execute/failure.rs`).
+fn is_caused_by_extension(error: &SqliteError) -> bool {
+    error.code == ffi::SQLITE_CORRUPT_INDEX
+        || matches!(error.primary(), ffi::SQLITE_MISUSE | ffi::SQLITE_BUSY)
 }
 
 /// Runs an undo, but no further than to `failures_max` failed changes.
