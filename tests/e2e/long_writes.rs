@@ -40,6 +40,29 @@ fn http_counter(node: &Node, name: &str) -> u64 {
 }
 
 #[test]
+fn a_script_ends_if_writes_that_share_a_request_are_cancelled() {
+    let (node, mut desk) = (Node::builder().flags(NO_STEP_LIMIT).start(), Desk::new());
+    desk.connect(&node);
+    node.execute(TABLES);
+    let script = format!(
+        "INSERT INTO small VALUES (1);\n{ENDLESS};\nINSERT INTO small VALUES (2);\nCREATE TABLE later (x);"
+    );
+    fs::write(desk.path("s.sql"), script).unwrap();
+
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            let index = running_write(&node);
+            let running = node.get("/db/running").text();
+            cancel(&node, &index);
+            assert!(running.contains("INSERT INTO big"), "{running}");
+        });
+        desk.expect("rqsh --keep-going -f s.sql", 3, "the statements on lines 1 to 3: not done");
+    });
+    assert_eq!(node.value("SELECT count(*) FROM small"), 0);
+    assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 2);
+}
+
+#[test]
 fn reads_continue_and_writes_know_their_outcome_until_an_operator_cancels() {
     let (mut cluster, mut desk) = (Cluster::builder(3).flags(NO_STEP_LIMIT).start(), Desk::new());
     let (leader, follower) =

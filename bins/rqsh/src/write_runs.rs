@@ -9,7 +9,10 @@ use rq_api::{
     status::Release,
 };
 use rq_client::{Effect, Statement};
-use rq_sql::{messages::CANCELLED_WRITE, write_run::WriteRun};
+use rq_sql::{
+    messages::{CANCELLED_WRITE, SKIPPED_WRITE},
+    write_run::WriteRun,
+};
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::{
@@ -99,9 +102,9 @@ impl Shell {
                 self.report_late_interrupt();
                 let next = strings[count - 1].end;
                 if next == end {
-                    run.advance_to(end)
+                    run.advance_to(end);
                 } else {
-                    run.advance_to_rest(next)
+                    run.advance_to_rest(next);
                 }
                 (&items[next - 1], Ok(()))
             }
@@ -117,7 +120,11 @@ impl Shell {
                 }
                 (item, Err(failure))
             }
-            Err(Failure { exit: exit @ Exit::OutcomeUnknown, message }) => {
+            Err(Failure { exit, message })
+                if exit == Exit::OutcomeUnknown || has_lost_entry(&message) =>
+            {
+                // Any of the statements may be at fault, so the script can neither repeat nor skip them.
+                self.scripts.is_abandoned |= has_lost_entry(&message);
                 run.advance_to(end);
                 let last = &items[end - 1];
                 let end = last.line + last.text.matches('\n').count();
@@ -272,5 +279,10 @@ fn is_refusal(failure: &Failure) -> bool {
     matches!(
         failure.exit,
         Exit::Sql | Exit::Failed | Exit::Unauthorized | Exit::Refused | Exit::NotFound
-    ) && !failure.message.contains(CANCELLED_WRITE)
+    )
+}
+
+/// Whether the nodes have dropped the whole log entry of a request, after a cancel or a failure on all of them.
+fn has_lost_entry(message: &str) -> bool {
+    message.contains(CANCELLED_WRITE) || message.contains(SKIPPED_WRITE)
 }

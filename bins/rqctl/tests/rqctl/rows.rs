@@ -94,8 +94,7 @@ fn load(name: &str, text: &[u8], words: &[&str]) -> (Outcome, Vec<String>) {
 
 #[test]
 fn every_file_format_yields_the_same_rows() {
-    let expected =
-        ["(name,id,price) \"Zoë\" 7 \"1234.5\"", "(name,id,price) \"\" 2 null"];
+    let expected = ["(name,id,price) \"Zoë\" 7 \"1234.5\"", "(name,id,price) \"\" 2 null"];
     for (name, text, words) in [
         ("a.csv", "name,ID,net,price\nZoë,007,9,1234.5\n\"\",2,,\n", &[][..]),
         ("a.csv", "\u{feff}name;id;price;;\r\nZoë;007;1.234,5;;\r\n\"\";2;;;\r\n;;;;\r\n", &[]),
@@ -247,11 +246,7 @@ fn a_rejected_row_stops_the_load_with_advice_to_resume() {
                     with --skip-rows 2";
     assert!(ended.stderr.contains(expected), "{ended:?}");
     let (ended, written) = load("a.csv", text, &["--skip-rows", "4"]);
-    assert_eq!(
-        (ended.code, written),
-        (Some(0), vec!["(id,name) 5 \"e\"".to_owned()]),
-        "{ended:?}"
-    );
+    assert_eq!((ended.code, written), (Some(0), vec!["(id,name) 5 \"e\"".to_owned()]), "{ended:?}");
     let (ended, _) = load("a.csv", b"id,name\n1,bad\n", &[]);
     assert!(ended.stderr.contains("No row was inserted"), "{ended:?}");
 }

@@ -9,6 +9,11 @@ pub use crate::frozen::messages::{SpaceExceeded, StepsExceeded};
 pub const CANCELLED_WRITE: &str =
     "not done: a user cancelled this write, or a long write that shared its log entry";
 
+/// The error of each request of a skipped entry.
+pub const SKIPPED_WRITE: &str = "not done: the log entry with this request failed on every node, and was skipped. \
+                                 It may have held other requests too; a node's log names the cause. \
+                                 If rqctl status reports damage, follow: rqctl runbook damaged-file";
+
 /// Whether the error of a script is from a server that has rolled the whole script back. Only rq does
 /// that, and only rq gives a line number.
 pub fn is_script_rolled_back(message: &str) -> bool {

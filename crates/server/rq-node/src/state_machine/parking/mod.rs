@@ -12,7 +12,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use rq_sql::{ErrorKind, Origin, SqlError};
+use rq_sql::{ErrorKind, Origin, SqlError, messages::SKIPPED_WRITE};
 use rq_sqlite::{Skips, Writer};
 use rq_storage::{read_small, replace_small};
 use rq_sync::lock;
@@ -24,11 +24,6 @@ use crate::{
     Error, OpenError,
     base::{environment::Environment, sqlite_version::SqliteVersion},
 };
-
-/// The error of each request of a skipped entry.
-pub(crate) const SKIPPED: &str = "not done: the log entry with this request failed on every node, and was skipped. \
-                                  It may have held other requests too; a node's log names the cause. \
-                                  If rqctl status reports damage, follow: rqctl runbook damaged-file";
 
 /// Takes the place of the failure in the promise for a cancelled entry.
 const CANCELLED: &str = "a user has cancelled it";
@@ -346,7 +341,7 @@ impl Parking {
         let (kind, message) = if self.was_cancelled(index) {
             (ErrorKind::Cancelled, Error::Cancelled.to_string())
         } else {
-            (ErrorKind::Other, SKIPPED.to_owned())
+            (ErrorKind::Other, SKIPPED_WRITE.to_owned())
         };
         SqlError::new(kind, message, Origin::Write)
     }

@@ -8,7 +8,6 @@ use rq_sync::lock;
 
 use crate::{
     Caller, Error, Impairment, Level, Session,
-    state_machine::parking::SKIPPED,
     testing::simulator::{
         node::{simulated_runtime, values, write},
         poison::Poison,
@@ -106,7 +105,10 @@ impl Story {
 }
 
 fn skipped() -> Result<(), Error> {
-    Err(Error::Request(rq_api::error::Code::SqliteFailure, SKIPPED.to_owned()))
+    Err(Error::Request(
+        rq_api::error::Code::SqliteFailure,
+        rq_sql::messages::SKIPPED_WRITE.to_owned(),
+    ))
 }
 
 #[test]
