@@ -125,6 +125,7 @@ pub(crate) fn run(invocation: &Invocation, mut config: Config) -> ExitCode {
 async fn serve(config: Config, mut signals: Signals) -> Result<(), String> {
     zone::check_at_start(&config)?;
     let supervisor = Supervisor::find();
+    let previous_start_ms = rq_node::last_start_ms(&config.data_directory);
     let backups = backups::read(&config)?;
     let changes = changes::read(&config)?;
     let restore = restore::read(&config)?;
@@ -148,7 +149,7 @@ async fn serve(config: Config, mut signals: Signals) -> Result<(), String> {
     let archive = archive::start(&config, &node, &slot);
     slot.show_setup(setup::describe(&config, backups.as_ref(), &node));
     slot.fill(node.clone());
-    let recorder = server.start_recorder(config.limits.recorder_bytes);
+    let recorder = server.start_recorder(config.limits.recorder_bytes, previous_start_ms);
     if let Some(source) = &discovery {
         discovery::start(source, &config, &node, &slot);
     }
@@ -311,6 +312,9 @@ impl RunningNode {
         } else {
             Ok(())
         };
+        if !is_failed {
+            node.announce_shutdown().await;
+        }
         node.shutdown().await;
         tracing::info!(
             component = "store",

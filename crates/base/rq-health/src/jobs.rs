@@ -78,9 +78,14 @@ impl Job {
         }
     }
 
+    /// For how many seconds the job has not advanced, if this `/status` reports a stall.
+    pub fn stalled_seconds(&self, details: &Details) -> Option<u64> {
+        (self.stalled_seconds)(details)
+    }
+
     /// Describes the stall, if this `/status` reports one.
     pub fn stall(&self, details: &Details) -> Option<String> {
-        let seconds = (self.stalled_seconds)(details)?;
+        let seconds = self.stalled_seconds(details)?;
         Some(format!("{} is stalled: no progress for {seconds} s", self.subject))
     }
 

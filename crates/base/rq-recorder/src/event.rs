@@ -4,6 +4,7 @@
 //! a default. A reader skips the variants that it does not know.
 
 use rq_health::ImpairmentKind;
+use rq_sql::token::{TokenKind, tokens};
 use serde::{Deserialize, Serialize};
 
 /// The length at which a statement or a name is cut.
@@ -42,7 +43,7 @@ pub enum Event {
         /// The term and the node ID of the last leader that this process knew.
         previous: Option<(u64, String)>,
     },
-    /// The node has acted to replace the leader, which may be the node itself.
+    /// The node has acted to replace the leader, or the leader has said why it gives way.
     Succession {
         /// The term of the leader that is to be replaced.
         term: u64,
@@ -118,15 +119,32 @@ impl Names {
     /// Cuts each text to the length that is stored.
     pub(crate) fn shortened(mut self) -> Self {
         let Self { user, statement, last_statement, object, table } = &mut self;
-        for text in [user, statement, last_statement, object, table].into_iter().flatten() {
-            *text = shortened(text).to_owned();
+        for sql in [statement, last_statement].into_iter().flatten() {
+            *sql = stored_statement(sql);
+        }
+        for name in [user, object, table].into_iter().flatten() {
+            *name = shortened(name).to_owned();
         }
         self
     }
 }
 
-/// The part of a text that is stored.
-pub(crate) fn shortened(text: &str) -> &str {
+/// The part of a statement that is stored. `CREATE` and `ALTER` end before the definition begins.
+pub(crate) fn stored_statement(sql: &str) -> String {
+    let sql = shortened(sql);
+    let mut schema_change =
+        tokens(sql).skip_while(|token| !token.is_word("CREATE") && !token.is_word("ALTER"));
+    let definition = schema_change.find(|token| {
+        token.kind == TokenKind::OpenParenthesis
+            || ["AS", "ADD", "WHEN", "BEGIN"].iter().any(|keyword| token.is_word(keyword))
+    });
+    match definition.and_then(|token| sql.get(..token.start)) {
+        Some(subject) => format!("{} …", subject.trim_end()),
+        None => sql.to_owned(),
+    }
+}
+
+fn shortened(text: &str) -> &str {
     text.get(..text.floor_char_boundary(TEXT_BYTES_MAX)).unwrap_or_default()
 }
 
@@ -141,6 +159,8 @@ pub enum Condition {
     },
     /// The disk does not complete a write to the log.
     DiskStalled,
+    /// The write that is being applied waits for the disk, which does not respond.
+    WriteWaitsForDisk,
     /// The leader refuses writes, because another member lacks free space.
     MemberFull {
         /// The node ID of that member.
@@ -150,6 +170,11 @@ pub enum Condition {
     NoLeader,
     /// The node cannot reach another member.
     LinkBroken {
+        /// The node ID of that member.
+        member: String,
+    },
+    /// The node cannot reach another member, which had announced its shutdown.
+    MemberStopped {
         /// The node ID of that member.
         member: String,
     },
@@ -286,6 +311,8 @@ pub enum Blocker {
     Hold,
     /// A log entry that takes long to apply.
     LongWrite,
+    /// A disk that does not respond while a log entry is applied.
+    Disk,
 }
 
 /// How a [`Blocker`] has ended.

@@ -69,6 +69,9 @@ pub struct Header {
     pub boot_id: Option<String>,
     /// The wall time at which the process started. It identifies the process.
     pub started_ms: i64,
+    /// The wall time at which the previous process opened the data directory, even if that process
+    /// has recorded nothing.
+    pub previous_start_ms: Option<i64>,
     /// The sum of all steps of the wall clock since then.
     pub clock_steps_ms: i64,
     /// The cluster and its members when the file was begun.
@@ -90,15 +93,26 @@ pub(crate) struct Sample {
     /// The series that differ from zero for the first time. They are numbered in this order.
     #[prost(message, repeated, tag = "1")]
     pub(crate) new_series: Vec<Series>,
-    /// The numbers of the series that have changed.
-    #[prost(uint32, repeated, tag = "2")]
-    pub(crate) changed: Vec<u32>,
+    /// One bit for each series, from the lowest bit of the first byte on: whether it has changed.
+    #[prost(bytes = "vec", tag = "2")]
+    pub(crate) changed: Vec<u8>,
     /// The change of each of those series.
     #[prost(sint64, repeated, tag = "3")]
     pub(crate) differences: Vec<i64>,
     /// Whether the sample only repeats the last one of the previous file.
     #[prost(bool, tag = "4")]
     pub(crate) is_baseline: bool,
+}
+
+impl Sample {
+    /// Adds the change of a series. The numbers must ascend.
+    pub(crate) fn add_change(&mut self, number: usize, difference: i64) {
+        self.changed.resize((number / 8).saturating_add(1), 0);
+        if let Some(byte) = self.changed.last_mut() {
+            *byte |= 1 << (number % 8);
+        }
+        self.differences.push(difference);
+    }
 }
 
 /// The definition of a series.
@@ -125,26 +139,41 @@ impl Series {
 pub(crate) struct Statements {
     #[prost(int64, tag = "1")]
     pub(crate) interval_ms: i64,
-    /// The shapes with the most time, and those with the most runs.
+    /// The shapes that the file has for the first time. They are numbered in this order.
     #[prost(message, repeated, tag = "2")]
-    pub(crate) shapes: Vec<ShapeUsage>,
+    pub(crate) new_shapes: Vec<Shape>,
     /// The sum of all other shapes.
     #[prost(message, required, tag = "3")]
     pub(crate) others: Usage,
+    /// The number, the runs, the microseconds and the steps of each shape with the most time or runs.
+    #[prost(uint64, repeated, tag = "4")]
+    pub(crate) usages: Vec<u64>,
 }
 
-/// What the statements of one shape have cost.
+impl Statements {
+    pub(crate) fn add_usage(&mut self, number: usize, usage: Usage) {
+        self.usages.extend([number as u64, usage.runs, usage.time_us, usage.steps]);
+    }
+
+    /// The usage of each shape by its ID, given the IDs of all shapes that the file has so far.
+    pub(crate) fn usages(&self, ids: &[u64]) -> Vec<(u64, Usage)> {
+        let usages =
+            self.usages.as_chunks().0.iter().filter_map(|&[number, runs, time_us, steps]| {
+                Some((*ids.get(usize::try_from(number).ok()?)?, Usage { runs, time_us, steps }))
+            });
+        usages.collect()
+    }
+}
+
+/// The definition of a statement shape.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
-pub(crate) struct ShapeUsage {
+pub(crate) struct Shape {
     /// The hash of the shape's text.
     #[prost(fixed64, tag = "1")]
     pub(crate) id: u64,
     /// The usage from the start of the process to the beginning of the interval.
     #[prost(message, required, tag = "2")]
     pub(crate) earlier: Usage,
-    /// The usage in the interval.
-    #[prost(message, required, tag = "3")]
-    pub(crate) usage: Usage,
 }
 
 /// The content of a frame in a file of samples.
@@ -224,10 +253,14 @@ impl Values {
     /// Applies a sample, and calls `on_change` with the number and the change of each series.
     pub(crate) fn apply(&mut self, sample: Sample, mut on_change: impl FnMut(usize, i64)) {
         self.0.extend(sample.new_series.into_iter().map(|series| (series, 0)));
-        for (number, difference) in sample.changed.into_iter().zip(sample.differences) {
-            if let Some((_, value)) = self.0.get_mut(number as usize) {
+        let mut differences = sample.differences.into_iter();
+        for (number, (_, value)) in self.0.iter_mut().enumerate() {
+            let byte = sample.changed.get(number / 8).copied().unwrap_or_default();
+            if byte & (1 << (number % 8)) != 0
+                && let Some(difference) = differences.next()
+            {
                 *value = value.wrapping_add(difference);
-                on_change(number as usize, difference);
+                on_change(number, difference);
             }
         }
     }

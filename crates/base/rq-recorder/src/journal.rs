@@ -11,8 +11,8 @@ use std::{
 
 use crate::{
     Condition, Event, Membership, Names, Usage,
-    event::shortened,
-    format::{Header, MICROSECONDS, Record, Sample, Series, ShapeUsage, Statements, Texts},
+    event::stored_statement,
+    format::{Header, MICROSECONDS, Record, Sample, Series, Shape, Statements, Texts},
     series::{self, Measurement, Requests},
 };
 
@@ -66,6 +66,8 @@ pub struct Journal {
     /// The closed files that are not on disk yet, oldest first.
     closed: Vec<FilePair>,
     current: FilePair,
+    /// The number of each shape in the current file, by its ID.
+    shape_numbers: HashMap<u64, usize>,
     /// The shapes whose texts the current file has.
     named_shapes: HashSet<u64>,
     /// The series of the current file by their numbers, with their last values.
@@ -100,6 +102,7 @@ impl Journal {
             file_bytes,
             closed: Vec::new(),
             current: FilePair::default(),
+            shape_numbers: HashMap::new(),
             named_shapes: HashSet::new(),
             series: Vec::new(),
             sampled_at: 0,
@@ -172,22 +175,21 @@ impl Journal {
         }
     }
 
-    /// Records which conditions have begun or ended. Returns whether any has.
-    pub fn set_conditions(&mut self, now: i64, present: Vec<Condition>) -> bool {
+    /// Records which conditions have begun or ended, and returns whether any has. Each condition
+    /// comes with the time for which it is known to have applied.
+    pub fn set_conditions(&mut self, now: i64, present: Vec<(Condition, i64)>) -> bool {
         for active in &mut self.conditions {
-            let is_present = present.contains(&active.condition);
+            let is_present = present.iter().any(|(condition, _)| *condition == active.condition);
             active.absent_since = if is_present { None } else { active.absent_since.or(Some(now)) };
         }
         let mut has_changed = self.end_conditions(now.saturating_sub(SETTLING_MS));
 
-        for condition in present {
+        for (condition, age_ms) in present {
             if self.conditions.iter().all(|active| active.condition != condition) {
-                self.add_event(
-                    now,
-                    Event::Begin { condition: condition.clone() },
-                    Names::default(),
-                );
-                self.conditions.push(ActiveCondition { condition, since: now, absent_since: None });
+                let since = now.saturating_sub(age_ms).max(0);
+                let event = Event::Begin { condition: condition.clone() };
+                self.add_event(since, event, Names::default());
+                self.conditions.push(ActiveCondition { condition, since, absent_since: None });
                 has_changed = true;
             }
         }
@@ -251,11 +253,10 @@ impl Journal {
 
         // Store only the changes.
         let values: HashMap<_, _> = measurements.iter().map(|it| (&it.name, it.value)).collect();
-        for (number, (series, last)) in (0..u32::MAX).zip(&mut self.series) {
+        for (number, (series, last)) in self.series.iter_mut().enumerate() {
             let value = to_stored(series, values.get(&series.name).copied().unwrap_or_default());
             if value != *last {
-                sample.changed.push(number);
-                sample.differences.push(value.wrapping_sub(*last));
+                sample.add_change(number, value.wrapping_sub(*last));
                 *last = value;
                 self.is_urgent |=
                     series.name == series::APPLIED_INDEX || Requests::of(&series.name).is_some();
@@ -284,7 +285,7 @@ impl Journal {
                 None => (Usage::default(), shape.usage),
             };
             if usage.runs > 0 {
-                active.push((ShapeUsage { id, earlier, usage }, shape));
+                active.push((Shape { id, earlier }, usage, shape));
             }
         }
         if active.is_empty() {
@@ -292,18 +293,24 @@ impl Journal {
         }
 
         // Keep the shapes that lead by either measure, and add up the others.
-        active.sort_by_key(|(it, _)| Reverse(it.usage.runs));
-        let frequent: Vec<_> = active.iter().take(TOP_SHAPES).map(|(it, _)| it.id).collect();
-        active.sort_by_key(|(it, _)| Reverse(it.usage.time_us));
+        active.sort_by_key(|(_, usage, _)| Reverse(usage.runs));
+        let frequent: Vec<_> = active.iter().take(TOP_SHAPES).map(|(it, ..)| it.id).collect();
+        active.sort_by_key(|(_, usage, _)| Reverse(usage.time_us));
         let mut statements = Statements { interval_ms, ..Statements::default() };
-        for (rank, (usage, shape)) in active.into_iter().enumerate() {
-            if rank >= TOP_SHAPES && !frequent.contains(&usage.id) {
-                statements.others.add(usage.usage);
+        for (rank, (shape, usage, totals)) in active.into_iter().enumerate() {
+            if rank >= TOP_SHAPES && !frequent.contains(&shape.id) {
+                statements.others.add(usage);
                 continue;
             }
-            statements.shapes.push(usage);
-            if shape.has_compiled && self.named_shapes.insert(usage.id) {
-                self.append_text(|file| Texts::append_shape(file, usage.id, shortened(shape.sql)));
+            let next_number = self.shape_numbers.len();
+            let number = *self.shape_numbers.entry(shape.id).or_insert(next_number);
+            if number == next_number {
+                statements.new_shapes.push(shape);
+            }
+            statements.add_usage(number, usage);
+            if totals.has_compiled && self.named_shapes.insert(shape.id) {
+                let text = stored_statement(totals.sql);
+                self.append_text(|file| Texts::append_shape(file, shape.id, &text));
             }
         }
         self.append(now, &Record::Statements(statements));
@@ -329,6 +336,7 @@ impl Journal {
         let next =
             FilePair { number: self.current.number.saturating_add(1), ..FilePair::default() };
         self.closed.push(std::mem::replace(&mut self.current, next));
+        self.shape_numbers.clear();
         self.named_shapes.clear();
 
         let conditions =
@@ -336,12 +344,11 @@ impl Journal {
         self.append(now, &Record::Header(Header { conditions, ..self.header.clone() }));
 
         self.series.retain(|(_, value)| *value != 0);
-        let baseline = Sample {
-            new_series: self.series.iter().map(|(series, _)| series.clone()).collect(),
-            changed: (0..u32::MAX).take(self.series.len()).collect(),
-            differences: self.series.iter().map(|(_, value)| *value).collect(),
-            is_baseline: true,
-        };
+        let mut baseline = Sample { is_baseline: true, ..Sample::default() };
+        for (number, (series, value)) in self.series.iter().enumerate() {
+            baseline.new_series.push(series.clone());
+            baseline.add_change(number, *value);
+        }
         self.append(self.sampled_at, &Record::Sample(baseline));
     }
 

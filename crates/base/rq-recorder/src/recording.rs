@@ -45,6 +45,11 @@ impl Period {
         }
     }
 
+    /// The length of the part that both periods share.
+    pub(crate) fn overlap_ms(self, other: Self) -> i64 {
+        self.until_ms.min(other.until_ms).saturating_sub(self.since_ms.max(other.since_ms)).max(0)
+    }
+
     /// The shortest period that contains both.
     pub(crate) fn joined(self, other: Self) -> Self {
         Self {
@@ -146,6 +151,8 @@ pub enum GapReason {
     HostRestart,
     /// The records of a directory end without a shutdown. The process may still be running.
     NoStop,
+    /// A process that left no records has used the data directory, such as an earlier release.
+    Unrecorded,
     /// Records were dropped, removed or damaged.
     #[serde(other)]
     Lost,

@@ -27,6 +27,7 @@ pub fn wait(wait: &Wait, names: &Names) -> String {
         Blocker::Mount => "a mount",
         Blocker::Hold => "a restore or load",
         Blocker::LongWrite => "a long write",
+        Blocker::Disk => "the leader's disk",
     };
     format!("writes waited up to {} for {blocker}{}", duration(wait.waited_ms), of_user(names))
 }
@@ -42,6 +43,7 @@ pub fn wait_details(wait: &Wait, names: &Names) -> Vec<String> {
             )
         }
         Blocker::Hold | Blocker::LongWrite => format!("it ran for {held}"),
+        Blocker::Disk => format!("the disk delayed a write, which took {held}"),
     };
     let ending = match wait.ending {
         Ending::Committed => ", and then committed",
@@ -174,11 +176,17 @@ pub(crate) fn condition(node: &str, condition: &Condition) -> String {
     match condition {
         Condition::Impaired { kind } => format!("{node} {}", impairment(*kind)),
         Condition::DiskStalled => format!("the disk of {node} completed no write to the log"),
+        Condition::WriteWaitsForDisk => {
+            format!("the disk of {node} stalled while a write was applied")
+        }
         Condition::MemberFull { member } => {
             format!("{node} refused writes, because the disk of {member} was full")
         }
         Condition::NoLeader => format!("{node} knew no leader"),
         Condition::LinkBroken { member } => format!("{node} could not reach {member}"),
+        Condition::MemberStopped { member } => {
+            format!("{node} could not reach {member}, which had shut down")
+        }
         Condition::ClockSkew { member } => {
             format!("the clocks of {node} and {member} differed by more than a second")
         }
@@ -219,6 +227,7 @@ pub(crate) fn gap(node: &str, reason: GapReason) -> String {
         GapReason::Stopped => "it was shut down",
         GapReason::AbruptEnd | GapReason::HostRestart => "it had ended abruptly",
         GapReason::NoStop => "they end without a shutdown",
+        GapReason::Unrecorded => "it ran without leaving any, as an earlier release does",
         GapReason::Lost => "they were not written, not readable or removed",
     };
     format!("{node} has no records: {reason}")

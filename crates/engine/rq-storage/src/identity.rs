@@ -359,6 +359,12 @@ fn create_directory(files: &dyn Files, directory: &Path) -> Result<bool, Error> 
     }
 }
 
+/// When a process of any release last opened a data directory, in milliseconds since 1970.
+pub fn last_start_ms(root: &Path) -> Option<i64> {
+    let written = fs::metadata(root.join("node.lock")).ok()?.modified().ok()?;
+    i64::try_from(written.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis()).ok()
+}
+
 /// The lock on a data directory. It does not use [`Files`]: a lock ends with its process, so there is nothing a
 /// simulated crash could lose.
 #[derive(Debug)]

@@ -70,7 +70,9 @@ mod testing;
 pub use crate::{
     error::{Error, ForeignData},
     files::{DirectoryEntry, File, Files, RealFiles, read_small, replace_small},
-    identity::{DIRECTORY_FORMAT, DataDirectory, Identity, IdentityProblem, NodeIdentity},
+    identity::{
+        DIRECTORY_FORMAT, DataDirectory, Identity, IdentityProblem, NodeIdentity, last_start_ms,
+    },
     inspect::{DirectoryView, UntouchedFiles, check_foreign_data},
     log::{
         Completion, Defect, Execution, Health, Log, LogOptions, LogSpace, LogState, Position,

@@ -116,12 +116,15 @@ impl NodeSlot {
         configured.map(|job| (job, job.stall(&details))).collect()
     }
 
-    /// The jobs whose last attempt has failed.
-    pub(crate) fn failing_jobs(&self) -> Vec<&'static Job> {
+    /// Each job, with whether its last attempt has failed, and the seconds of its stall if it has one.
+    pub(crate) fn job_faults(&self) -> Vec<(&'static Job, bool, Option<u64>)> {
         let sections = self.job_sections();
         let (details, _) = Details::read(&sections);
         let status = status::read(sections);
-        JOBS.iter().filter(|job| job.is_failing(&status, &details)).collect()
+        let faults = |job: &'static Job| {
+            (job, job.is_failing(&status, &details), job.stalled_seconds(&details))
+        };
+        JOBS.iter().map(faults).collect()
     }
 
     /// The sections of `/status` that describe the jobs.

@@ -1,9 +1,13 @@
-//! Explains each change of leader. Only the old leader knows why it gave way.
+//! Explains each change of leader. Only the old leader knows why it gave way. It records that
+//! cause, and tells the other members if it can.
 
 use std::collections::BTreeMap;
 
-use super::{Fact, Line, Rank};
-use crate::{Cause, Condition, Event, Gap, GapReason, Period, Recording, wording};
+use super::{
+    Fact, Line, Rank,
+    facts::{FREE_SPACE_ADVICE, announced_stops, disk_advice},
+};
+use crate::{Cause, Condition, Event, GapReason, Period, Recording, wording};
 
 /// What the old leader has recorded within this time of an election can explain it.
 const CAUSE_MS: i64 = 30_000;
@@ -60,7 +64,7 @@ impl Election<'_> {
         let Self { term, leader, time_ms, .. } = *self;
         let line = |text| Line::at(time_ms, text);
         let Some((old_term, old)) = self.previous else {
-            return Fact::plain(line(format!("{leader} became the leader (term {term})")));
+            return Fact::startup(line(format!("{leader} became the leader (term {term})")));
         };
         let change = if old == leader {
             format!("{leader} was elected again (term {term})")
@@ -68,12 +72,9 @@ impl Election<'_> {
             format!("leadership moved from {old} to {leader} (term {term})")
         };
 
-        let Some(recording) = recordings.iter().find(|recording| recording.node == *old) else {
-            let text = format!("{change}; cause unknown, because the records of {old} are missing");
-            let advice = format!("start {old}, or add its data directory with --dir");
-            return Fact::trouble(line(text), Rank::UnexplainedElection, advice);
-        };
-        if let Some(cause) = self.recorded_cause(recording, *old_term) {
+        let own_records = recordings.iter().find(|recording| recording.node == *old);
+        let mut witnesses = own_records.into_iter().chain(recordings);
+        if let Some(cause) = witnesses.find_map(|it| self.recorded_cause(it, *old_term)) {
             let line = line(format!("{change}, because {}", wording::cause(old, cause)));
             if cause.is_planned() {
                 return Fact::plain(line);
@@ -82,20 +83,27 @@ impl Election<'_> {
         }
 
         let around = Period::between(time_ms, time_ms).widened(CAUSE_MS);
-        if recording
-            .gaps
-            .iter()
-            .any(|it| it.reason == GapReason::Stopped && it.period.overlaps(around))
-            && preceding_trouble(recording, around).is_none()
-        {
-            return Fact::plain(line(format!("{change}, after {old} shut down")));
-        }
-        let precedes_records =
-            |gap: &Gap| gap.reason == GapReason::BeforeRecords && gap.period.overlaps(around);
+        let after_shutdown = || Fact::plain(line(format!("{change}, after {old} shut down")));
+        let Some(recording) = own_records else {
+            if announced_stops(recordings, old).any(|stop| around.contains(stop.since_ms)) {
+                return after_shutdown();
+            }
+            let text = format!("{change}; cause unknown, because the records of {old} are missing");
+            let advice = format!("start {old}, or add its data directory with --dir");
+            return Fact::trouble(line(text), Rank::UnexplainedElection, advice);
+        };
+
+        let has_gap = |reason| {
+            recording.gaps.iter().any(|gap| gap.reason == reason && gap.period.overlaps(around))
+        };
         let (text, rank) = match preceding_trouble(recording, around) {
             Some(trouble) => (format!("{change}, after {trouble}"), Rank::ExplainedElection),
-            // The rolling upgrade to the first release with a recorder looks like this.
-            None if recording.gaps.iter().any(precedes_records) && self.is_first_for(recording) => {
+            None if has_gap(GapReason::Stopped) => return after_shutdown(),
+            // The rolling upgrade to the first release with a recorder looks like these two cases.
+            None if has_gap(GapReason::Unrecorded) => {
+                return Fact::plain(line(format!("{change}, while {old} left no records")));
+            }
+            None if has_gap(GapReason::BeforeRecords) && self.is_first_for(recording) => {
                 return Fact::plain(line(format!("{change}, before the records of {old} begin")));
             }
             None => (format!("{change}; cause unknown"), Rank::UnexplainedElection),
@@ -110,14 +118,14 @@ impl Election<'_> {
         !member.events.iter().any(|timed| is_earlier(&timed.event))
     }
 
-    /// The reason for which the old leader last tried to give way.
-    fn recorded_cause(&self, old_leader: &Recording, old_term: u64) -> Option<Cause> {
-        // The old leader's own clock tells whether the attempt was recent, if that node saw the outcome.
-        let seen_ms = self.seen_by(old_leader).unwrap_or(self.time_ms);
+    /// The reason for which the old leader last tried to give way, as far as a member knows.
+    fn recorded_cause(&self, member: &Recording, old_term: u64) -> Option<Cause> {
+        // The member's own clock tells whether the attempt was recent, if that node saw the outcome.
+        let seen_ms = self.seen_by(member).unwrap_or(self.time_ms);
         let is_recent = |time_ms: i64| {
             [self.time_ms, seen_ms].iter().any(|it| it.abs_diff(time_ms) <= CAUSE_MS.unsigned_abs())
         };
-        old_leader.events.iter().rev().find_map(|timed| match timed.event {
+        member.events.iter().rev().find_map(|timed| match timed.event {
             Event::Succession { term, cause }
                 if term == old_term && !cause.is_symptom() && is_recent(timed.time_ms) =>
             {
@@ -158,10 +166,8 @@ fn preceding_trouble(old_leader: &Recording, around: Period) -> Option<String> {
 
 fn advice(old_leader: &str, cause: Cause) -> String {
     match cause {
-        Cause::DiskStalled => format!("check the disk of {old_leader}, and its kernel's log"),
-        Cause::LowOnSpace | Cause::LowOnHostingSpace => {
-            "free disk space: rqctl runbook full-disk".to_owned()
-        }
+        Cause::DiskStalled => disk_advice(old_leader),
+        Cause::LowOnSpace | Cause::LowOnHostingSpace => FREE_SPACE_ADVICE.to_owned(),
         Cause::CutOff => format!("check the network of {old_leader}: rqctl runbook split-network"),
         _ => format!("run rqctl status, and read the log of {old_leader}"),
     }

@@ -6,7 +6,8 @@ use rq_health::ImpairmentKind;
 
 use super::{Fact, Line, Rank};
 use crate::{
-    Condition, Event, Failures, Gap, GapReason, Period, Recording, Span, TimedEvent, wording,
+    Blocker, Condition, Event, Failures, Gap, GapReason, Names, Period, Recording, Span,
+    TimedEvent, Wait, wording,
 };
 
 /// Writes that have waited for longer than this make an incident, and so does such a pause of a process.
@@ -19,6 +20,9 @@ const OUTAGE_MS: i64 = 15_000;
 const RESTART_MARGIN_MS: i64 = 60_000;
 /// A condition that a node notices within this time of a start may result from that start.
 const START_MARGIN_MS: i64 = 10_000;
+/// In these gaps, a member may have been restarted for its upgrade to a release with a recorder.
+const UPGRADE_GAPS: &[GapReason] = &[GapReason::BeforeRecords, GapReason::Unrecorded];
+pub(super) const FREE_SPACE_ADVICE: &str = "free disk space: rqctl runbook full-disk";
 
 /// The facts of all members, apart from their elections.
 pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
@@ -33,12 +37,13 @@ pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
 
     // Every member records the same changes of the schema and of the membership.
     let mut events: Vec<_> =
-        recordings.iter().flat_map(|it| it.events.iter().map(|event| (&it.node, event))).collect();
+        recordings.iter().flat_map(|it| it.events.iter().map(move |event| (*it, event))).collect();
     events.sort_by_key(|(_, timed)| (timed.time_ms, timed.names.object.is_none()));
     let mut schema_witnesses = HashMap::new();
     let mut schema_changes = HashSet::new();
     let mut last_membership = None;
-    for (node, timed) in events {
+    for (recording, timed) in events {
+        let node = &recording.node;
         let is_repeated = match &timed.event {
             Event::SchemaChange { index, proposed_ms, object_type, .. } => {
                 let entry = (index, proposed_ms);
@@ -49,7 +54,7 @@ pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
             _ => false,
         };
         if !is_repeated {
-            facts.extend(of_event(node, timed));
+            facts.extend(of_event(recording, timed));
         }
     }
     facts
@@ -65,7 +70,9 @@ fn of_gap(node: &str, gap: &Gap) -> Option<Fact> {
         GapReason::NoStop => {
             (format!("{node} ended abruptly, unless it is still running"), gap.period)
         }
-        GapReason::BeforeRecords | GapReason::Stopped | GapReason::Lost => return None,
+        GapReason::BeforeRecords | GapReason::Stopped | GapReason::Unrecorded | GapReason::Lost => {
+            return None;
+        }
     };
     let details =
         vec![format!("it had run for {} at its last record", wording::duration(gap.uptime_ms))];
@@ -80,8 +87,6 @@ fn of_span(recording: &Recording, span: &Span, recordings: &[&Recording]) -> Opt
         line.details.push("this has not ended".to_owned());
     }
 
-    let check_disk = format!("check the disk of {node}, and its kernel's log");
-    let free_space = "free disk space: rqctl runbook full-disk".to_owned();
     let (rank, advice) = match &span.condition {
         Condition::NoLeader if span.duration_ms <= LEADERLESS_MS => return None,
         // A node that has just started may have to wait for the others.
@@ -89,50 +94,99 @@ fn of_span(recording: &Recording, span: &Span, recordings: &[&Recording]) -> Opt
             (Rank::FailedRequests, "check whether a majority of the voters was running".to_owned())
         }
         Condition::NoLeader | Condition::ClockSkew { .. } => return Some(Fact::plain(line)),
-        Condition::LinkBroken { member } => {
-            let lies_in = |reason| lies_in_gap(recordings, member, reason, span.period);
-            if lies_in(GapReason::Stopped) {
-                return None;
+        Condition::LinkBroken { member } | Condition::MemberStopped { member } => {
+            match recordings.iter().find(|it| it.node == *member) {
+                Some(records) if lies_in_gap(records, &[GapReason::Stopped], span) => return None,
+                Some(records) if lies_in_gap(records, UPGRADE_GAPS, span) => {
+                    return Some(Fact::plain(line));
+                }
+                // A node that has started since the announcement relies on the other members.
+                None if announced_stops(recordings, member)
+                    .any(|stop| stop.widened(START_MARGIN_MS).contains(span.period.since_ms)) =>
+                {
+                    return Some(Fact::plain(line));
+                }
+                _ => {}
             }
-            // The member may have been restarted for its upgrade to the first release with a recorder.
-            if lies_in(GapReason::BeforeRecords) {
-                return Some(Fact::plain(line));
-            }
-            line.details.push("it began some seconds before it was noticed".to_owned());
             (Rank::BrokenLink, format!("check whether {member} was running, and its network"))
         }
-        Condition::DiskStalled => (Rank::Impairment, check_disk),
-        Condition::MemberFull { .. } => (Rank::Impairment, free_space),
+        // The write may be a large one, whose data the disk has to store first.
+        Condition::WriteWaitsForDisk if span.duration_ms <= LONG_WAIT_MS => {
+            return Some(Fact::plain(line));
+        }
+        Condition::DiskStalled | Condition::WriteWaitsForDisk => {
+            (Rank::Impairment, disk_advice(node))
+        }
+        Condition::MemberFull { .. } => (Rank::Impairment, FREE_SPACE_ADVICE.to_owned()),
         Condition::JobFailing { .. } | Condition::JobStalled { .. } => (
             Rank::FailedJob,
             format!("read the error in the log of {node}, and check the job's destination"),
         ),
-        Condition::Impaired { kind } => match kind {
-            // These are the steps of planned work.
-            ImpairmentKind::Upgrading
-            | ImpairmentKind::SettingsDiffer
-            | ImpairmentKind::AwaitsCluster
-            | ImpairmentKind::Removed => return Some(Fact::plain(line)),
-            ImpairmentKind::DiskFull | ImpairmentKind::LogWaits => (Rank::FullDisk, free_space),
-            ImpairmentKind::LogHangs => (Rank::LongWrite, check_disk),
-            ImpairmentKind::SlowEntry => {
-                let advice = "if the write was large, see rqctl manual large-tables; otherwise";
-                (Rank::LongWrite, format!("{advice} {check_disk}"))
-            }
-            ImpairmentKind::Overloaded => (
-                Rank::Overload,
-                "make the costliest statement cheaper, or send fewer requests".to_owned(),
-            ),
-            _ => (Rank::Impairment, format!("run rqctl status, and read the log of {node}")),
+        Condition::Impaired { kind: ImpairmentKind::SlowEntry }
+            if is_stalled_during(recording, span.period) =>
+        {
+            return None;
+        }
+        Condition::Impaired { kind } => match of_impairment(node, *kind) {
+            Some(trouble) => trouble,
+            None => return Some(Fact::plain(line)),
         },
     };
 
     let mut fact = Fact::trouble(line, rank, advice);
     if let Some(trouble) = &mut fact.trouble {
         trouble.is_ongoing = span.is_ongoing;
-        trouble.statement.clone_from(&span.statement);
+        if !is_stalled_during(recording, span.period) {
+            trouble.statement.clone_from(&span.statement);
+        }
     }
     Some(fact)
+}
+
+/// The rank and the advice for an impairment; `None` if it is a step of planned work.
+fn of_impairment(node: &str, kind: ImpairmentKind) -> Option<(Rank, String)> {
+    Some(match kind {
+        ImpairmentKind::Upgrading
+        | ImpairmentKind::SettingsDiffer
+        | ImpairmentKind::AwaitsCluster
+        | ImpairmentKind::Removed => return None,
+        ImpairmentKind::DiskFull | ImpairmentKind::LogWaits => {
+            (Rank::FullDisk, FREE_SPACE_ADVICE.to_owned())
+        }
+        ImpairmentKind::LogHangs => (Rank::LongWrite, disk_advice(node)),
+        ImpairmentKind::SlowEntry => {
+            let advice = "if the write was large, see rqctl manual large-tables; otherwise";
+            (Rank::LongWrite, format!("{advice} {}", disk_advice(node)))
+        }
+        ImpairmentKind::Overloaded => (
+            Rank::Overload,
+            "make the costliest statement cheaper, or send fewer requests".to_owned(),
+        ),
+        _ => (Rank::Impairment, format!("run rqctl status, and read the log of {node}")),
+    })
+}
+
+pub(super) fn disk_advice(node: &str) -> String {
+    format!("check the disk of {node}, and its kernel's log")
+}
+
+/// Whether a node's disk was stalled for most of a period. A statement that was slow then is a victim.
+fn is_stalled_during(recording: &Recording, period: Period) -> bool {
+    [Condition::DiskStalled, Condition::WriteWaitsForDisk].iter().any(|condition| {
+        let stalls = recording.spans.iter().filter(|span| span.condition == *condition);
+        let overlaps = stalls.map(|span| span.period.overlap_ms(period));
+        overlaps.fold(0, i64::saturating_add) > period.duration_ms() / 2
+    })
+}
+
+/// The periods for which other members have missed a member that had announced its shutdown.
+pub(super) fn announced_stops(
+    recordings: &[&Recording],
+    member: &str,
+) -> impl Iterator<Item = Period> {
+    let stopped = Condition::MemberStopped { member: member.to_owned() };
+    let spans = recordings.iter().flat_map(|recording| &recording.spans);
+    spans.filter(move |span| span.condition == stopped).map(|span| span.period)
 }
 
 /// Whether a condition has applied since the start of a process.
@@ -144,13 +198,16 @@ fn follows_start(recording: &Recording, span: &Span) -> bool {
     })
 }
 
-/// Whether a member has a gap with this reason for all of a period, give or take the time of a restart.
-fn lies_in_gap(recordings: &[&Recording], member: &str, reason: GapReason, period: Period) -> bool {
-    let gaps = recordings.iter().filter(|it| it.node == member).flat_map(|it| &it.gaps);
+/// Whether a member has a gap with one of these reasons for all of a span, give or take the time of
+/// a restart.
+fn lies_in_gap(member: &Recording, reasons: &[GapReason], span: &Span) -> bool {
+    // The gap of a member that has not returned ends with the report, but the span continues.
+    let until_ms = span.period.until_ms.min(member.period.until_ms);
+    let period = Period { until_ms, ..span.period };
 
     // A member that restarts several times in a row may never be reached in between.
     let mut downtimes: Vec<Period> = Vec::new();
-    for gap in gaps.filter(|gap| gap.reason == reason) {
+    for gap in member.gaps.iter().filter(|gap| reasons.contains(&gap.reason)) {
         match downtimes.last_mut() {
             Some(last) if last.widened(2 * RESTART_MARGIN_MS).overlaps(gap.period) => {
                 *last = last.joined(gap.period);
@@ -175,13 +232,15 @@ fn of_failures(node: &str, failures: &Failures) -> Fact {
     Fact::trouble(Line::during(*period, text), Rank::FailedRequests, advice)
 }
 
-fn of_event(node: &str, timed: &TimedEvent) -> Option<Fact> {
+fn of_event(recording: &Recording, timed: &TimedEvent) -> Option<Fact> {
+    let node = &recording.node;
     let text = wording::event(node, timed)?;
     let ending_now = |duration_ms: i64| {
         Period::between(timed.time_ms.saturating_sub(duration_ms), timed.time_ms)
     };
     let read_log = || format!("read the error in the log of {node}");
     Some(match &timed.event {
+        Event::Start { .. } => Fact::startup(Line::at(timed.time_ms, text)),
         Event::Stop { is_failure: true } => {
             Fact::trouble(Line::at(timed.time_ms, text), Rank::AbruptEnd, read_log())
         }
@@ -194,19 +253,35 @@ fn of_event(node: &str, timed: &TimedEvent) -> Option<Fact> {
         }
         Event::Pause { duration_ms } => Fact::plain(Line::during(ending_now(*duration_ms), text)),
         Event::SlowStatement { duration_ms } => {
+            if is_stalled_during(recording, ending_now(*duration_ms)) {
+                return None;
+            }
             let line = Line::during(ending_now(*duration_ms), text);
             Fact { minor_ms: Some(*duration_ms), ..Fact::plain(line) }
         }
         Event::WritesWaited(wait) => {
-            let details = wording::wait_details(wait, &timed.names);
-            let line = Line { details, ..Line::during(ending_now(wait.held_ms), text) };
-            if wait.waited_ms > LONG_WAIT_MS {
-                let advice = "split that work into short writes: rqctl manual large-tables";
-                Fact::trouble(line, Rank::BlockedWrites, advice.to_owned())
-            } else {
-                Fact { minor_ms: Some(wait.waited_ms), ..Fact::plain(line) }
-            }
+            of_wait(recording, ending_now(wait.held_ms), *wait, timed.names.clone())
         }
         _ => Fact::plain(Line::at(timed.time_ms, text)),
     })
+}
+
+fn of_wait(recording: &Recording, period: Period, mut wait: Wait, mut names: Names) -> Fact {
+    // A transaction whose commit waits for the disk holds the write lock meanwhile.
+    let is_mostly_idle = wait.idle_ms > wait.held_ms / 2;
+    if wait.blocker != Blocker::Hold && !is_mostly_idle && is_stalled_during(recording, period) {
+        wait.blocker = Blocker::Disk;
+        names = Names::default();
+    }
+
+    let details = wording::wait_details(&wait, &names);
+    let line = Line { details, ..Line::during(period, wording::wait(&wait, &names)) };
+    if wait.waited_ms <= LONG_WAIT_MS {
+        return Fact { minor_ms: Some(wait.waited_ms), ..Fact::plain(line) };
+    }
+    let advice = match wait.blocker {
+        Blocker::Disk => disk_advice(&recording.node),
+        _ => "split that work into short writes: rqctl manual large-tables".to_owned(),
+    };
+    Fact::trouble(line, Rank::BlockedWrites, advice)
 }

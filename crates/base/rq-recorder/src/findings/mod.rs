@@ -7,6 +7,8 @@
 mod elections;
 mod facts;
 
+use std::collections::{HashMap, HashSet};
+
 use serde::{Deserialize, Serialize};
 
 use crate::{Period, Recording, StatementCost, wording};
@@ -85,6 +87,8 @@ struct Fact {
     trouble: Option<Trouble>,
     /// For a slow statement or a short wait, its duration. Only the longest ones are shown.
     minor_ms: Option<i64>,
+    /// Whether every start of a process has such a fact. It explains no later trouble.
+    is_startup: bool,
 }
 
 struct Trouble {
@@ -97,14 +101,18 @@ struct Trouble {
 
 impl Fact {
     fn plain(line: Line) -> Self {
-        Self { line, trouble: None, minor_ms: None }
+        Self { line, trouble: None, minor_ms: None, is_startup: false }
+    }
+
+    fn startup(line: Line) -> Self {
+        Self { is_startup: true, ..Self::plain(line) }
     }
 
     /// Trouble whose summary is the text of its line.
     fn trouble(line: Line, rank: Rank, advice: String) -> Self {
         let summary = line.text.clone();
         let trouble = Trouble { rank, summary, advice, is_ongoing: false, statement: None };
-        Self { line, trouble: Some(trouble), minor_ms: None }
+        Self { trouble: Some(trouble), ..Self::plain(line) }
     }
 }
 
@@ -133,7 +141,11 @@ pub(crate) fn find(period: Period, recordings: &[&Recording]) -> (Vec<Incident>,
     // Give each incident its context.
     let mut events = Vec::new();
     for fact in others {
-        let is_close = |joined: &Period| joined.widened(JOIN_MS / 2).contains(fact.line.time_ms);
+        let time_ms = fact.line.time_ms;
+        let is_close = |joined: &Period| {
+            joined.widened(JOIN_MS / 2).contains(time_ms)
+                && !(fact.is_startup && time_ms <= joined.since_ms)
+        };
         match groups.iter_mut().find(|(joined, _)| is_close(joined)) {
             Some((_, facts)) => facts.push(fact),
             None => events.push(fact),
@@ -168,7 +180,21 @@ fn incident(period: Period, mut facts: Vec<Fact>) -> Option<Incident> {
         }
     }
     let is_ongoing = troubles.iter().any(|trouble| trouble.is_ongoing);
-    Some(Incident { period, is_ongoing, summary, timeline: lines(facts), statement, advice })
+    let timeline = lines(with_last_startups(facts));
+    Some(Incident { period, is_ongoing, summary, timeline, statement, advice })
+}
+
+/// Leaves out all but the last start of each node, because a crash loop's starts would bury its cause.
+fn with_last_startups(mut facts: Vec<Fact>) -> Vec<Fact> {
+    let mut seen = HashSet::new();
+    facts.reverse();
+    facts.retain(|Fact { line, is_startup, .. }| {
+        // A single node elects itself at each start, in another term.
+        let without_term = line.text.split(" (term ").next().map(str::to_owned);
+        !is_startup || seen.insert(without_term)
+    });
+    facts.reverse();
+    facts
 }
 
 /// Joins the first few different summaries, and says how often each occurred.
@@ -193,7 +219,7 @@ fn lines(facts: Vec<Fact>) -> Vec<Line> {
         facts.into_iter().partition(|it| it.minor_ms.is_some());
     minor.sort_by_key(|fact| std::cmp::Reverse(fact.minor_ms));
     facts.extend(minor.into_iter().take(MINOR_FACTS_MAX));
-    facts.sort_by_key(|fact| fact.line.time_ms);
+    facts.sort_by_key(|fact| (fact.line.time_ms, fact.line.until_ms));
     collapse_repeats(facts.into_iter().map(|fact| fact.line).collect())
 }
 
@@ -201,7 +227,7 @@ fn lines(facts: Vec<Fact>) -> Vec<Line> {
 pub(crate) fn collapse_repeats(lines: Vec<Line>) -> Vec<Line> {
     let mut kept: Vec<Line> = Vec::new();
     // For each text, how often it has occurred, and the position of its last line in `kept`.
-    let mut seen = std::collections::HashMap::<String, (usize, usize)>::new();
+    let mut seen = HashMap::<String, (usize, usize)>::new();
     for line in lines {
         let (count, position) = seen.entry(line.text.clone()).or_default();
         *count = count.saturating_add(1);

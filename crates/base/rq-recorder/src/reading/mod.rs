@@ -27,6 +27,8 @@ const STATEMENTS_MAX: usize = 50;
 pub struct Reader {
     recording: Recording,
     process: Option<Process>,
+    /// When a process last opened the data directory, apart from that of the current file.
+    last_start_ms: Option<i64>,
     points: Points,
     histories: ShapeHistories,
     /// The statements of the whole period.
@@ -70,6 +72,7 @@ impl Reader {
         Self {
             recording: Recording { period, step_ms: period.step_ms(), ..Recording::default() },
             process: None,
+            last_start_ms: None,
             points: Points::new(period, is_brief),
             histories: ShapeHistories::default(),
             costs: Costs::default(),
@@ -86,6 +89,7 @@ impl Reader {
         let mut process = self.begin_file(header, first_uptime_ms);
         let mut texts = Texts::decode(texts);
         let mut file_samples = FileSamples::default();
+        let mut shape_ids = Vec::new();
 
         for (offset, uptime_ms, record) in records.by_ref() {
             let time_ms = process.header.wall_time(uptime_ms);
@@ -95,7 +99,11 @@ impl Reader {
                     self.advance(&mut process, uptime_ms);
                     self.points.add(&mut file_samples, sample, uptime_ms, time_ms);
                 }
-                Record::Statements(statements) => self.add_statements(&statements, &texts, time_ms),
+                Record::Statements(statements) => {
+                    shape_ids.extend(statements.new_shapes.iter().map(|shape| shape.id));
+                    self.histories.define(&statements.new_shapes, &texts);
+                    self.add_statements(&statements, &shape_ids, time_ms);
+                }
                 Record::Event(event) => {
                     self.advance(&mut process, uptime_ms);
                     let names = texts.names.remove(&offset).unwrap_or_default();
@@ -117,6 +125,11 @@ impl Reader {
         }
     }
 
+    /// Says when a process last opened the data directory, so that one without records is noticed.
+    pub fn set_last_start(&mut self, time_ms: Option<i64>) {
+        self.last_start_ms = time_ms;
+    }
+
     /// Returns the recording. `is_running` says that the last file is that of a running process.
     pub fn finish(mut self, is_running: bool) -> Recording {
         let period = self.recording.period;
@@ -129,17 +142,13 @@ impl Reader {
                     }
                 }
             }
-            Some(Process { time_ms, uptime_ms, end, .. }) => {
-                let reason = match end {
+            Some(process) => {
+                let reason = match process.end {
                     FileEnd::Stopped => GapReason::Stopped,
                     FileEnd::Open => GapReason::NoStop,
                     FileEnd::Torn | FileEnd::Continued => GapReason::Lost,
                 };
-                self.add_gap(
-                    Period::between(time_ms, period.until_ms.max(time_ms)),
-                    reason,
-                    uptime_ms,
-                );
+                self.add_downtime(&process, period.until_ms.max(process.time_ms), reason);
             }
         }
 
@@ -194,11 +203,8 @@ impl Reader {
                     FileEnd::Torn => GapReason::Lost,
                     FileEnd::Open => GapReason::AbruptEnd,
                 };
-                self.add_gap(
-                    Period::between(previous.time_ms, time_ms),
-                    reason,
-                    previous.uptime_ms,
-                );
+                self.last_start_ms = header.previous_start_ms;
+                self.add_downtime(&previous, time_ms, reason);
             }
         }
 
@@ -244,6 +250,23 @@ impl Reader {
         for (position, since) in &process.open_spans {
             self.set_span_end(*position, time_ms, uptime_ms.saturating_sub(*since));
         }
+    }
+
+    /// Adds the gap that follows the last record of a process.
+    fn add_downtime(&mut self, process: &Process, until_ms: i64, reason: GapReason) {
+        let Process { header, time_ms, uptime_ms, .. } = process;
+        let is_later = |start_ms: &i64| *start_ms > header.started_ms.max(*time_ms);
+        let Some(start_ms) = self.last_start_ms.filter(is_later) else {
+            return self.add_gap(Period::between(*time_ms, until_ms), reason, *uptime_ms);
+        };
+
+        // Any number of processes may have run since a shutdown. An abrupt end must not be hidden.
+        let mut since_ms = *time_ms;
+        if reason != GapReason::Stopped {
+            since_ms = start_ms.min(until_ms);
+            self.add_gap(Period::between(*time_ms, since_ms), reason, *uptime_ms);
+        }
+        self.add_gap(Period::between(since_ms, until_ms), GapReason::Unrecorded, 0);
     }
 
     fn add_gap(&mut self, period: Period, reason: GapReason, uptime_ms: i64) {
@@ -314,13 +337,15 @@ impl Reader {
         if self.find_open_span(process, &condition).is_some() {
             return;
         }
+        // A condition may be noticed only after later records.
         let time_ms = process.header.wall_time(since);
-        let period = Period::between(time_ms, time_ms);
+        let period = Period::between(time_ms, time_ms.max(process.time_ms));
+        let duration_ms = process.uptime_ms.saturating_sub(since).max(0);
         if condition == Condition::OVERLOADED {
             self.last_overload = Some(self.recording.spans.len());
         }
         process.open_spans.push((self.recording.spans.len(), since));
-        let span = Span { condition, period, duration_ms: 0, is_ongoing: false, statement: None };
+        let span = Span { condition, period, duration_ms, is_ongoing: false, statement: None };
         self.recording.spans.push(span);
     }
 
@@ -331,21 +356,25 @@ impl Reader {
         }
     }
 
-    fn add_statements(&mut self, statements: &Statements, texts: &Texts<'_>, time_ms: i64) {
+    fn add_statements(&mut self, statements: &Statements, shape_ids: &[u64], time_ms: i64) {
         let interval = Period::between(time_ms.saturating_sub(statements.interval_ms), time_ms);
-        self.histories.add(statements, texts, interval);
+        let usages = statements.usages(shape_ids);
+        self.histories.add(&usages, interval);
 
         // An interval that only touches a period has no statement of that period.
         let interior = interval.widened(-1);
         if interior.overlaps(self.recording.period) {
-            self.costs.add(statements);
+            self.costs.add(&usages, statements.others);
         }
+
+        // An overload is noticed after a second or two, and then ends an interval of ordinary work.
+        let middle_ms = interior.since_ms.midpoint(interior.until_ms);
         if let Some(position) = self.last_overload
             && let Some(span) = self.recording.spans.get(position)
-            && span.period.overlaps(interior)
+            && span.period.overlaps(Period::between(interior.since_ms, middle_ms))
             && span.period.overlaps(self.recording.period)
         {
-            self.overload_costs.entry(position).or_default().add(statements);
+            self.overload_costs.entry(position).or_default().add(&usages, statements.others);
         }
     }
 }

@@ -9,6 +9,8 @@ use crate::{
 };
 
 const MINUTE_MS: i64 = 60_000;
+/// A request for a period that ends now takes its own sample, at most this much later.
+const REQUEST_DELAY_MS: i64 = 3000;
 /// The maximum number of series in a recording.
 const SERIES_MAX: usize = 4000;
 
@@ -68,15 +70,15 @@ impl Points {
         }
         let duration_ms =
             uptime_ms.saturating_sub(std::mem::replace(&mut file.uptime_ms, uptime_ms));
-        let point = if sample.is_baseline { None } else { self.period.point_of(time_ms) };
+        let period = Period::between(time_ms.saturating_sub(duration_ms), time_ms);
+        let point = if sample.is_baseline { None } else { self.point_of(period) };
         let Some(point) = point else { return file.values.apply(sample, |_, _| {}) };
 
         // A counter that has fallen was reset, and its increase is unknown.
-        let mut increases = Vec::with_capacity(sample.changed.len());
+        let mut increases = Vec::with_capacity(sample.differences.len());
         file.values.apply(sample, |number, change| increases.push((number, change.max(0))));
 
         // Add up the counters.
-        let period = Period::between(time_ms.saturating_sub(duration_ms), time_ms);
         let mut counts = Failures { period, ..Failures::default() };
         for (number, increase) in increases {
             let Some(((series, _), usage)) = file.values.0.get(number).zip(file.uses.get(number))
@@ -121,6 +123,18 @@ impl Points {
                 recording.series.insert(name, row);
             }
         }
+    }
+
+    /// The point of a sample that covers this interval.
+    fn point_of(&self, interval: Period) -> Option<usize> {
+        let end_ms = self.period.until_ms;
+        let is_last = interval.since_ms < end_ms
+            && interval.until_ms <= end_ms.saturating_add(REQUEST_DELAY_MS);
+        self.period.point_of(if is_last {
+            interval.until_ms.min(end_ms)
+        } else {
+            interval.until_ms
+        })
     }
 
     fn row_of(&mut self, series: &str) -> Option<usize> {

@@ -11,7 +11,7 @@ use rq_sql::token::tokens;
 
 use crate::{
     Period, Slowdown, StatementCost, TimedEvent, Usage,
-    format::{ShapeUsage, Statements, Texts},
+    format::{Shape, Texts},
 };
 
 /// The factor by which the steps per run rise in a slowdown.
@@ -27,12 +27,12 @@ pub(super) struct Costs {
 }
 
 impl Costs {
-    pub(super) fn add(&mut self, statements: &Statements) {
-        for shape in &statements.shapes {
-            self.shapes.entry(shape.id).or_default().add(shape.usage);
-            self.total.add(shape.usage);
+    pub(super) fn add(&mut self, usages: &[(u64, Usage)], others: Usage) {
+        for (id, usage) in usages {
+            self.shapes.entry(*id).or_default().add(*usage);
+            self.total.add(*usage);
         }
-        self.total.add(statements.others);
+        self.total.add(others);
     }
 
     /// The shapes with the most time, costliest first.
@@ -68,8 +68,10 @@ pub(super) struct ShapeHistories {
 #[derive(Default)]
 struct ShapeHistory {
     sql: Option<String>,
-    /// The beginning of the last interval in which the shape was not slow, and the totals at its end.
-    normal: Option<(i64, Usage)>,
+    /// The usage against which a slowdown is measured.
+    baseline: Usage,
+    /// The beginning of the last interval in which the shape was not slow.
+    normal_ms: Option<i64>,
     /// The latest slowdown.
     slowdown: Option<Slowdown>,
 }
@@ -82,44 +84,50 @@ impl ShapeHistories {
         self.schema_changes.push_back((applied_ms, change));
     }
 
-    pub(super) fn add(&mut self, statements: &Statements, texts: &Texts<'_>, interval: Period) {
-        for shape in &statements.shapes {
+    /// Adds what a file says about shapes when it first has them.
+    pub(super) fn define(&mut self, shapes: &[Shape], texts: &Texts<'_>) {
+        for shape in shapes {
             let history = self.shapes.entry(shape.id).or_default();
             if history.sql.is_none() {
                 history.sql = texts.shapes.get(&shape.id).map(|text| (*text).to_owned());
             }
-            history.add(shape, interval, &self.schema_changes);
+            // After a restart, the baseline is that of the previous process at first.
+            if shape.earlier.runs > 0 {
+                history.baseline = shape.earlier;
+            }
+        }
+    }
+
+    pub(super) fn add(&mut self, usages: &[(u64, Usage)], interval: Period) {
+        for (id, usage) in usages {
+            self.shapes.entry(*id).or_default().add(*usage, interval, &self.schema_changes);
         }
     }
 }
 
 impl ShapeHistory {
-    fn add(&mut self, shape: &ShapeUsage, interval: Period, changes: &VecDeque<(i64, TimedEvent)>) {
+    fn add(&mut self, usage: Usage, interval: Period, changes: &VecDeque<(i64, TimedEvent)>) {
         if let Some(slowdown) = self.slowdown.as_mut().filter(|slowdown| slowdown.persists) {
-            slowdown.persists = is_slower(shape.usage, slowdown.before);
+            slowdown.persists = is_slower(usage, slowdown.before);
             if slowdown.persists {
-                return slowdown.after.add(shape.usage);
+                return slowdown.after.add(usage);
             }
         }
 
-        // After a restart, the baseline is that of the previous process.
-        let (normal_ms, remembered) = self.normal.unwrap_or((i64::MIN, Usage::default()));
-        let before = if shape.earlier.runs > 0 { shape.earlier } else { remembered };
-        if !is_slower(shape.usage, before) {
-            let mut totals = shape.earlier;
-            totals.add(shape.usage);
-            self.normal = Some((interval.since_ms, totals));
+        let before = self.baseline;
+        if !is_slower(usage, before) {
+            self.baseline.add(usage);
+            self.normal_ms = Some(interval.since_ms);
             return;
         }
 
         let sql = self.sql.as_deref().unwrap_or_default();
         let change = changes.iter().rfind(|(applied_ms, change)| {
-            *applied_ms >= normal_ms
+            Some(*applied_ms) >= self.normal_ms
                 && change.names.table.as_deref().is_some_and(|table| mentions(sql, table))
         });
         let schema_change = change.map(|(_, change)| change.clone());
-        self.slowdown =
-            Some(Slowdown { before, after: shape.usage, schema_change, persists: true });
+        self.slowdown = Some(Slowdown { before, after: usage, schema_change, persists: true });
     }
 }
 

@@ -29,7 +29,7 @@ use std::{
 };
 
 use rq_node::Node;
-use rq_recorder::{Event, Journal, Names, retention};
+use rq_recorder::{Event, Journal, Names, format::Header, retention};
 use rq_sync::lock;
 use tokio::sync::Semaphore;
 
@@ -78,13 +78,18 @@ struct Worker {
 
 /// Starts to record, with files of at most `limit` bytes. A limit of 0 deletes the files instead,
 /// because `rqctl history forget` could no longer erase their texts.
-pub(crate) fn start(service: &Arc<Service>, limit: u64) -> Option<RunningRecorder> {
+pub(crate) fn start(
+    service: &Arc<Service>,
+    limit: u64,
+    previous_start_ms: Option<i64>,
+) -> Option<RunningRecorder> {
     let node = service.slot.get()?;
     let started = if limit == 0 {
         let directory = node.recorder_directory();
         Worker::spawn("recorder-writer", move |_| storage::remove_all(&directory)).map(|_| None)
     } else {
-        RunningRecorder::start(service, node, limit).map(Some)
+        let header = Header { previous_start_ms, ..node.recorder_header() };
+        RunningRecorder::start(service, node, header, limit).map(Some)
     };
     started.unwrap_or_else(|error| {
         tracing::warn!(
@@ -96,11 +101,11 @@ pub(crate) fn start(service: &Arc<Service>, limit: u64) -> Option<RunningRecorde
 }
 
 impl RunningRecorder {
-    fn start(service: &Arc<Service>, node: &Node, limit: u64) -> io::Result<Self> {
+    fn start(service: &Arc<Service>, node: &Node, header: Header, limit: u64) -> io::Result<Self> {
         let (sender, queue) = mpsc::sync_channel(QUEUED_EVENTS_MAX);
         let version = service.options.build.version.clone();
         let started = Instant::now();
-        let journal = Journal::new(node.recorder_header(), version, retention::file_bytes(limit));
+        let journal = Journal::new(header, version, retention::file_bytes(limit));
         let recorder = Arc::new(Recorder {
             node: node.clone(),
             service: Arc::downgrade(service),

@@ -235,8 +235,13 @@ impl Server {
     }
 
     /// Starts the recorder of the node in the slot, with files of at most `limit` bytes; 0 turns it off.
-    pub fn start_recorder(&self, limit: u64) -> Option<RunningRecorder> {
-        recorder::start(&self.service, limit)
+    /// `previous_start_ms` is when the previous process opened the data directory.
+    pub fn start_recorder(
+        &self,
+        limit: u64,
+        previous_start_ms: Option<i64>,
+    ) -> Option<RunningRecorder> {
+        recorder::start(&self.service, limit, previous_start_ms)
     }
 
     /// Checks that all is well with the cluster. The members' status is requested with `credentials`.

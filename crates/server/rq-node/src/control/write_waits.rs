@@ -27,6 +27,8 @@ struct Sighting {
     index: Option<u64>,
     age: Duration,
     waiting_writes: usize,
+    /// For how long the entry has waited for a stalled disk.
+    disk_stall: Duration,
     names: Names,
 }
 
@@ -37,6 +39,8 @@ struct Blockage {
     waiting_since: Instant,
     /// The time from `waiting_since` to the last sighting with a waiting write.
     waited: Duration,
+    /// For how much of that time the disk was stalled.
+    stalled: Duration,
 }
 
 /// Runs until the node stops.
@@ -60,8 +64,12 @@ pub(crate) async fn watch(serving: Weak<ServingLayer>) {
         match (&mut blockage, sighting) {
             (Some(blockage), Some(sighting)) => blockage.update(sighting),
             (None, Some(latest)) if latest.waiting_writes > 0 => {
-                let waiting_since = Instant::now();
-                blockage = Some(Blockage { latest, waiting_since, waited: Duration::ZERO });
+                blockage = Some(Blockage {
+                    latest,
+                    waiting_since: Instant::now(),
+                    waited: Duration::ZERO,
+                    stalled: Duration::ZERO,
+                });
             }
             _ => {}
         }
@@ -83,6 +91,7 @@ fn sight(writes: &Writes) -> Option<Sighting> {
             index: None,
             age: hold.age,
             waiting_writes: unsettled,
+            disk_stall: Duration::ZERO,
             names,
         });
     }
@@ -95,6 +104,7 @@ fn sight(writes: &Writes) -> Option<Sighting> {
         index: Some(entry.index),
         age,
         waiting_writes: unsettled.saturating_sub(own_writes),
+        disk_stall: writes.state.progress.disk_wait.stall().unwrap_or_default(),
         names: Names { user, statement: entry.statement(), ..Names::default() },
     })
 }
@@ -103,6 +113,7 @@ impl Blockage {
     fn update(&mut self, sighting: Sighting) {
         if sighting.waiting_writes > 0 {
             self.waited = self.waiting_since.elapsed();
+            self.stalled += sighting.disk_stall.saturating_sub(self.latest.disk_stall);
         }
         let waiting_writes = sighting.waiting_writes.max(self.latest.waiting_writes);
         self.latest = Sighting { waiting_writes, ..sighting };
@@ -112,14 +123,21 @@ impl Blockage {
         if self.waited <= RECORDED_DELAY {
             return;
         }
+
+        // A statement that has mostly waited for the disk is a victim, and is not named.
+        let (blocker, names) = if self.stalled > self.waited / 2 {
+            (Blocker::Disk, Names::default())
+        } else {
+            (self.latest.blocker, self.latest.names)
+        };
         let wait = Wait {
-            blocker: self.latest.blocker,
+            blocker,
             held_ms: whole_milliseconds(self.latest.age),
             idle_ms: 0,
             waited_ms: whole_milliseconds(self.waited),
             writes: self.latest.waiting_writes as u64,
             ending: Ending::Released,
         };
-        writes.base.metrics.events.writes_waited(wait, self.latest.names);
+        writes.base.metrics.events.writes_waited(wait, names);
     }
 }

@@ -1,5 +1,6 @@
 //! Layer 3: replicates the log and the database, and carries requests between nodes.
 
+mod notices;
 pub(crate) mod raft;
 pub(crate) mod rpc;
 pub(crate) mod snapshot;

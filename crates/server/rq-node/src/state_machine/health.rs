@@ -21,10 +21,12 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use rq_api::disk::ApplyState;
 use rq_sync::lock;
+use tokio::time::Instant;
 
 use crate::{
     Error, Impairment,
@@ -53,6 +55,8 @@ struct Conditions {
     log_waits_for_space: bool,
     /// Whether the disk has not completed a write to the log for several election timeouts.
     log_hangs: bool,
+    /// Since when the disk has completed no write to the log, if that is too long.
+    log_stuck_since: Option<Instant>,
     stopped: Option<String>,
     excluded: Option<String>,
     /// The cluster that has a member with this node's ID but with other data.
@@ -147,6 +151,16 @@ impl Health {
     pub(crate) fn set_log_hangs(&self, is_overdue: bool) {
         let mut conditions = lock(&self.conditions);
         conditions.log_hangs = is_overdue && !conditions.log_waits_for_space;
+    }
+
+    pub(crate) fn set_log_stuck_since(&self, since: Option<Instant>) {
+        lock(&self.conditions).log_stuck_since = since;
+    }
+
+    /// For how long the disk has completed no write to the log, unless another fault explains that.
+    pub(crate) fn log_stall(&self) -> Option<Duration> {
+        let since = lock(&self.conditions).log_stuck_since?;
+        (!self.is_unwritable()).then(|| since.elapsed())
     }
 
     pub(crate) fn log_hangs(&self) -> bool {

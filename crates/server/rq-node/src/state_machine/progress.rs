@@ -23,7 +23,9 @@ use crate::testing::simulator::watch;
 use crate::{
     Error,
     base::read_demand::ReadDemand,
-    state_machine::{current_entry::CurrentEntry, parking::fence::Fence},
+    state_machine::{
+        apply::disk_wait::DiskWait, current_entry::CurrentEntry, parking::fence::Fence,
+    },
 };
 
 /// Commits reported within this interval are treated as simultaneous.
@@ -46,6 +48,7 @@ pub(crate) struct Progress {
     durable: Mutex<Option<EntryId>>,
     pub(crate) demand: ReadDemand,
     applying: Mutex<Option<CurrentEntry>>,
+    pub(crate) disk_wait: DiskWait,
     leader: Mutex<LeaderContact>,
     /// Changes at the first contact with the leader, and when contact resumes after a pause.
     contact_resumptions: watch::Sender<u64>,
@@ -115,6 +118,7 @@ impl Progress {
             durable: Mutex::default(),
             demand: ReadDemand::default(),
             applying: Mutex::default(),
+            disk_wait: DiskWait::default(),
             leader: Mutex::default(),
             contact_resumptions: watch::Sender::new(0),
             fence: None,

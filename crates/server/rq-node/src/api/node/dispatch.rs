@@ -176,6 +176,8 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::EndTransaction(_) | RpcRequest::Barrier(()) => return None,
         // The announcement only makes some queries run on the leader.
         RpcRequest::LosingStatements(_) => return None,
+        // The notice only changes the wording of a report.
+        RpcRequest::Notice(_) => return None,
         // The revocation only makes a write fail that its sender no longer waits for.
         RpcRequest::Revoke(_) => return None,
         // SQL runs with the caller's rights, which are determined before it is decoded.
@@ -225,6 +227,7 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
         | RpcRequest::Session(_)
         | RpcRequest::EndTransaction(_)
         | RpcRequest::LosingStatements(_)
+        | RpcRequest::Notice(_)
         | RpcRequest::Barrier(())
         | RpcRequest::Settle(())
         | RpcRequest::Revoke(_)
@@ -384,6 +387,10 @@ impl Node {
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
             RpcRequest::EndTransaction(id) => {
                 transactions.release_here(id).await;
+                Ok(RpcResponse::Done(()))
+            }
+            RpcRequest::Notice(content) => {
+                inner.replication.receive_notice(&content);
                 Ok(RpcResponse::Done(()))
             }
             RpcRequest::LosingStatements(statements) => {

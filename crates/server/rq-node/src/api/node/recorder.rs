@@ -1,16 +1,16 @@
 //! What the recorder observes of a node. The recorder itself is in `rq-http`, which has the metrics.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use rq_history::Origin;
 use rq_recorder::{
-    Event, Membership, Names, ShapeTotals,
+    Condition, Event, Membership, Names, ShapeTotals,
     format::{self, Header},
 };
 
 use crate::{
-    ClientScope, Impairment, Node,
-    base::{disk_state::DiskState, observe::events::EventSink},
+    ClientScope, Impairment, Node, base::observe::events::EventSink,
+    state_machine::current_entry::LONG_ENTRY,
 };
 
 /// The disk of the data directory.
@@ -90,10 +90,32 @@ impl Node {
         self.inner.impairments()
     }
 
-    /// Whether the disk has not completed a write to the log in time. This precedes the impairment.
-    pub fn is_disk_stalled(&self) -> bool {
-        let health = &self.inner.state.health;
-        health.disk() == DiskState::Stuck && !health.is_unwritable()
+    /// The stalls of the disk and the broken links, each with the time for which it has lasted.
+    pub fn stalls_and_broken_links(&self) -> Vec<(Condition, Duration)> {
+        let state = &self.inner.state;
+        let mut conditions = Vec::new();
+        conditions.extend(state.health.log_stall().map(|time| (Condition::DiskStalled, time)));
+        if state.progress.entry_running_for(LONG_ENTRY).is_some() {
+            let stall = state.progress.disk_wait.stall();
+            conditions.extend(stall.map(|time| (Condition::WriteWaitsForDisk, time)));
+        }
+
+        for unreachable in self.inner.replication.consensus.links.unreachable_members() {
+            let member = unreachable.node_id;
+            let condition = if unreachable.has_shut_down {
+                Condition::MemberStopped { member }
+            } else {
+                Condition::LinkBroken { member }
+            };
+            conditions.push((condition, unreachable.time));
+        }
+        conditions
+    }
+
+    /// Tells the other members that this node shuts down on request, so that their records show no incident.
+    #[crate::boxed]
+    pub async fn announce_shutdown(&self) {
+        self.inner.replication.announce_shutdown().await;
     }
 
     /// Passes the totals of all statement shapes to `record`.

@@ -24,13 +24,18 @@ impl Events {
         self.0.get_or_init(|| Arc::clone(sink));
     }
 
+    /// Whether a recorder receives the events.
+    pub(crate) fn is_connected(&self) -> bool {
+        self.0.get().is_some()
+    }
+
     pub(crate) fn emit(&self, event: Event, names: Names) {
         if let Some(sink) = self.0.get() {
             sink(event, names);
         }
     }
 
-    /// Records why this node acts to replace the leader of a term.
+    /// Records why the leader of a term is to be replaced.
     pub(crate) fn succession(&self, term: u64, cause: Cause) {
         self.emit(Event::Succession { term, cause }, Names::default());
     }

@@ -96,6 +96,7 @@ impl Leadership {
         let election = self.base.options.timing.election_timeout;
         let is_stuck = watch.is_stuck(&self.replication.log.state(), election);
         health.set_log_hangs(watch.hangs(is_stuck, election));
+        health.set_log_stuck_since(if is_stuck { watch.pending_since } else { None });
 
         let state = if is_stuck || health.is_unwritable() {
             DiskState::Stuck

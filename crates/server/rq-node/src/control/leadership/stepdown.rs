@@ -59,7 +59,7 @@ impl Leadership {
         let term = self.replication.consensus.view().term;
         let deadline = Instant::now() + TRANSFER_TIMEOUT;
         let mut changes = self.replication.consensus.changes();
-        self.base.metrics.events.succession(term, cause);
+        self.replication.announce_succession(term, cause);
         self.replication.consensus.transfer(to.raft_id).await?;
         loop {
             let view = self.replication.consensus.view();

@@ -200,7 +200,7 @@ impl Leadership {
         let consensus = &self.replication.consensus;
         let term = consensus.term();
         if let Some(cause) = self.cause_of(obstacle) {
-            self.base.metrics.events.succession(term, cause);
+            self.replication.announce_succession(term, cause);
         }
         match consensus.transfer(successor.raft_id).await {
             // With any other obstacle, the entries that were proposed may still complete.

@@ -188,6 +188,7 @@ impl RpcRequest {
             Self::Relay(call) => call.has_effect(),
             Self::Metadata(())
             | Self::LosingStatements(_)
+            | Self::Notice(_)
             | Self::Query(_)
             | Self::ReadIndex(())
             | Self::Reach(_)
@@ -232,9 +233,11 @@ impl RpcRequest {
 
     fn lane(&self) -> Lane {
         match self {
-            Self::Metadata(()) | Self::ReadIndex(()) | Self::Reach(_) | Self::Interrupt(_) => {
-                Lane::Control
-            }
+            Self::Metadata(())
+            | Self::ReadIndex(())
+            | Self::Reach(_)
+            | Self::Interrupt(_)
+            | Self::Notice(_) => Lane::Control,
             // Leases must not wait for a large commit to be transferred.
             Self::Mount(call)
                 if !matches!(call.action, Some(Action::Commit(_) | Action::Lock(_))) =>

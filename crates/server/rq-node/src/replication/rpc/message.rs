@@ -166,6 +166,9 @@ pub(crate) enum RpcRequest {
     /// Announces statements that keep causing conflicts; see `transaction/starvation.rs`.
     #[prost(message, tag = "120")]
     LosingStatements(StatementHashes),
+    /// Says why the sender gives way or stops; see `replication/notices.rs`.
+    #[prost(bytes = "bytes", tag = "130")]
+    Notice(Bytes),
 }
 
 /// Statements, each by the hash of its text and its values.
@@ -365,7 +368,7 @@ struct EnvelopeMessage {
     password: String,
     #[prost(
         oneof = "RpcRequest",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95, 100, 101, 110, 111, 120, 121"
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95, 100, 101, 110, 111, 120, 121, 130"
     )]
     operation: Option<RpcRequest>,
     #[prost(uint64, optional, tag = "14")]

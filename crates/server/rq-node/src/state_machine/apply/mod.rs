@@ -30,6 +30,7 @@ pub(crate) mod attempts;
 mod backlog;
 mod check_entries;
 pub(crate) mod commits;
+pub(crate) mod disk_wait;
 pub(crate) mod durability;
 mod full_disk;
 pub(crate) mod incoming_loads;
@@ -335,6 +336,7 @@ impl ThreadedWorker {
         let owned = Arc::new(Mutex::new(worker));
         let worker = Arc::downgrade(&owned);
         let run = move || {
+            lock(&owned).progress.disk_wait.watch_this_thread();
             for message in messages {
                 let completion = lock(&owned).handle(message);
                 // The lock is released first, because the next transaction wants the writer as soon as this one is committed.

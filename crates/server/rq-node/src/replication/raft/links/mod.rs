@@ -36,6 +36,9 @@ pub(crate) use self::report::{BrokenLinkMessage, Report};
 use super::{Peer, TypeConfig, latency::Latencies};
 use crate::base::identity::LocalIdentity;
 
+/// A link to a member that has announced its shutdown fails its first probe within this time.
+const SHUTDOWN_WINDOW: Duration = Duration::from_secs(15);
+
 /// The links of this node, and what the other members report about theirs.
 pub(crate) struct Links {
     network: Arc<dyn Network>,
@@ -50,6 +53,8 @@ pub(crate) struct Links {
     reports: Mutex<BTreeMap<String, Report>>,
     /// The broken links that a leader has reported last. Only a leader probes the read replicas.
     broken_for_leader: Mutex<Vec<BrokenLinkMessage>>,
+    /// When each member announced its shutdown, by Raft ID, until that member responds again.
+    shutdowns: Mutex<BTreeMap<u64, Instant>>,
     /// The term in which this leader sends no appends, and until when.
     silence: Mutex<Option<(u64, Instant)>>,
     grants: Mutex<candidacy::Grants>,
@@ -73,6 +78,17 @@ pub(crate) struct Target {
 struct Failure {
     cause: Cause,
     error: String,
+    /// When the link stopped working, which is earlier than when that was certain.
+    since: Instant,
+}
+
+/// A member to which a link is broken.
+pub(crate) struct UnreachableMember {
+    pub(crate) node_id: String,
+    /// For how long the link has not worked.
+    pub(crate) time: Duration,
+    /// Whether the member had just announced its shutdown then.
+    pub(crate) has_shut_down: bool,
 }
 
 impl Target {
@@ -97,6 +113,7 @@ impl Links {
             probed: Mutex::default(),
             reports: Mutex::default(),
             broken_for_leader: Mutex::default(),
+            shutdowns: Mutex::default(),
             silence: Mutex::default(),
             grants: Mutex::default(),
             proofs: Mutex::default(),
@@ -158,7 +175,7 @@ impl Links {
 
     /// Describes a link of this node, if it is broken.
     pub(crate) fn broken_link(&self, raft_id: u64, traffic: Traffic) -> Option<BrokenLink> {
-        let Failure { cause, error } = lock(&self.probed).get(&(raft_id, traffic))?.clone()?;
+        let Failure { cause, error, .. } = lock(&self.probed).get(&(raft_id, traffic))?.clone()?;
         Some(BrokenLink { to: self.name_of(raft_id)?, traffic, cause, error: Some(error) })
     }
 
@@ -174,6 +191,33 @@ impl Links {
             Some((self.name_of(raft_id)?, traffic, failure.is_some()))
         });
         states.collect()
+    }
+
+    /// The members to which a link of this node is broken.
+    pub(crate) fn unreachable_members(&self) -> Vec<UnreachableMember> {
+        let mut earliest = BTreeMap::new();
+        for (&(raft_id, _), failure) in lock(&self.probed).iter() {
+            if let Some(Failure { since, .. }) = *failure {
+                let known = earliest.entry(raft_id).or_insert(since);
+                *known = since.min(*known);
+            }
+        }
+
+        let members = earliest.into_iter().filter_map(|(raft_id, since)| {
+            let announced = lock(&self.shutdowns).get(&raft_id).copied();
+            let has_shut_down =
+                announced.is_some_and(|at| at.max(since) - at.min(since) < SHUTDOWN_WINDOW);
+            let node_id = self.name_of(raft_id)?;
+            Some(UnreachableMember { node_id, time: since.elapsed(), has_shut_down })
+        });
+        members.collect()
+    }
+
+    /// Records that a member has announced its shutdown.
+    pub(crate) fn record_shutdown(&self, raft_id: u64) {
+        if self.name_of(raft_id).is_some() {
+            lock(&self.shutdowns).insert(raft_id, Instant::now());
+        }
     }
 
     /// The broken links of this node, for its metadata.

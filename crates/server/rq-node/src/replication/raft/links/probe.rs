@@ -108,10 +108,11 @@ impl Drop for LinkWatch {
 
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
-        match error {
-            CallError::NotSent(failure) => Self { cause: Cause::of(&failure), error: failure.text },
-            CallError::NoResponse(error) => Self { cause: Cause::NoResponse, error },
-        }
+        let (cause, error) = match error {
+            CallError::NotSent(failure) => (Cause::of(&failure), failure.text),
+            CallError::NoResponse(error) => (Cause::NoResponse, error),
+        };
+        Self { cause, error, since: Instant::now() }
     }
 }
 
@@ -133,7 +134,13 @@ impl LinkWatch {
         loop {
             let began = Instant::now();
             match self.check().await {
-                Ok(()) => self.pace.record(began.elapsed()),
+                Ok(()) => {
+                    self.pace.record(began.elapsed());
+                    // A member still responds for a moment after it has announced its shutdown.
+                    lock(&self.links.shutdowns).retain(|raft_id, announced| {
+                        *raft_id != self.target.raft_id || began < *announced + PROBE_INTERVAL
+                    });
+                }
                 Err((failure, probe_bytes)) => self.while_broken(failure, probe_bytes).await,
             }
             sleep(self.pace.interval()).await;
@@ -158,6 +165,7 @@ impl LinkWatch {
         let mut retry_bytes = PROBE_BYTES;
         let mut failure = None;
         let mut silent_ticks = 0;
+        let mut since = Instant::now();
 
         loop {
             let mut tick = std::pin::pin!(sleep(links.tick(target)));
@@ -179,6 +187,7 @@ impl LinkWatch {
             let has_received = std::mem::replace(&mut received, bytes_received()) != received;
             if has_received && !has_failed {
                 silent_ticks = 0;
+                since = Instant::now();
                 failure = None;
                 retries.clear();
                 continue;
@@ -187,7 +196,7 @@ impl LinkWatch {
             silent_ticks += 1;
             if silent_ticks >= BROKEN_TICKS {
                 match failure.take() {
-                    Some(failure) => return Err((failure, retry_bytes)),
+                    Some(failure) => return Err((Failure { since, ..failure }, retry_bytes)),
                     None => continue,
                 }
             }
@@ -226,7 +235,7 @@ impl LinkWatch {
             };
             match result {
                 Ok(_) => break,
-                Err(error) => failure = error.into(),
+                Err(error) => failure = Failure { since: failure.since, ..error.into() },
             }
             sleep(self.retry_pause(failure.cause)).await;
         }
@@ -281,7 +290,8 @@ impl Links {
                 self.leading_term()?;
                 let links = lock(&self.broken_for_leader);
                 let cause = links.iter().find(|link| link.to == target.raft_id)?.cause();
-                Some(Failure { cause, error: "reported by the previous leader".to_owned() })
+                let error = "reported by the previous leader".to_owned();
+                Some(Failure { cause, error, since: Instant::now() })
             }
         }
     }
