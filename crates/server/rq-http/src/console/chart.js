@@ -34,7 +34,7 @@ export function chart({ title, series, format, floor }, { period, charts, incide
     let previous = Number.NEGATIVE_INFINITY;
     const steps = charts[key].map((value, index) => {
       if (value === null) return "";
-      const time = period.since_ms + (index + 1) * charts.step_ms;
+      const time = Math.min(period.since_ms + (index + 1) * charts.step_ms, period.until_ms);
       const isJoined = time - previous <= Math.max(charts.step_ms, LONGEST_STEP);
       previous = time;
       // A step of no length draws an isolated point as a dot.

@@ -101,17 +101,16 @@ export async function update(time) {
   now = time;
   if (isLoading || now < due || byId("overview", HTMLElement).hidden) return;
 
-  // A period that ends at a whole step keeps its points in place between requests.
+  // A period that begins at a whole step keeps its points in place between requests. It ends now.
   const length = Number(choice.value) * 60_000;
   const step = Math.ceil(length / POINTS_MAX / SAMPLE_INTERVAL) * SAMPLE_INTERVAL;
-  const until = Math.ceil((now + 1000) / step) * step;
-  const [start, end] = [until - length, until].map((it) => new Date(it).toISOString());
+  const start = new Date(Math.ceil((now + SAMPLE_INTERVAL) / step) * step - length).toISOString();
 
   // Every member reads its files for a request, so a long period is refreshed less often.
   due = now + Math.min(step / 3, 60_000);
   isLoading = true;
   try {
-    draw(await read(`recorder?members&brief&since=${start}&until=${end}&timeout=4s`));
+    draw(await read(`recorder?members&brief&since=${start}&timeout=4s`));
   } catch (error) {
     redraw(body, problem(error));
   } finally {

@@ -189,8 +189,7 @@ fn parse_query(call: &HttpCall<'_>) -> Result<Query, String> {
         return Err("files cannot be combined with members".to_owned());
     }
 
-    // The default includes the sample that each member takes for this request.
-    let until_ms = until_ms.unwrap_or_else(|| (Timestamp::now().as_second() + 2) * 1000);
+    let until_ms = until_ms.unwrap_or_else(|| Timestamp::now().as_millisecond());
     let since_ms = since_ms.unwrap_or(until_ms - DEFAULT_PERIOD_MS);
     if since_ms >= until_ms {
         return Err("since must precede until, which is now by default".to_owned());

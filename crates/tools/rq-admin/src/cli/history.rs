@@ -170,7 +170,7 @@ pub(super) fn end_time(text: &str) -> Result<Timestamp, &'static str> {
     })
 }
 
-fn local_time(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
+pub(super) fn local_time(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
     // The general parser of a time of day would ignore an offset, and read `12` as noon.
     let of_day =
         || ["%H:%M", "%H:%M:%S%.f"].iter().find_map(|format| Time::strptime(format, text).ok());

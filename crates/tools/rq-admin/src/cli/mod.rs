@@ -16,6 +16,6 @@ pub use self::{
     comparison::{Diff, Rehearse},
     doctor::Doctor,
     history::{History, HistoryCommand, HistoryList, Undo, WriteFilters},
-    report::Report,
+    report::{PastTime, Report},
     shrink::Shrink,
 };

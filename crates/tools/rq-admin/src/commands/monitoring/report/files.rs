@@ -8,9 +8,10 @@ use std::{
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use jiff::Timestamp;
 use rq_blob::codec::Compression;
 use rq_recorder::{
-    MemberRecords, Period, Reader,
+    MemberRecords, Reader,
     format::{self, DIRECTORY, SAMPLES, TEXTS},
 };
 use rq_terminal::failure::{Exit, Failure};
@@ -22,10 +23,16 @@ use crate::commands::monitoring::diag::RECORDS_KEY;
 const BUNDLE_BYTES_MAX: u64 = 1 << 30;
 
 /// The recording of each node that `path` has records of.
-pub(super) fn read(path: &Path, period: Period) -> Result<Vec<MemberRecords>, Failure> {
+pub(super) fn read(
+    path: &Path,
+    new_reader: &dyn Fn() -> Reader,
+) -> Result<Vec<MemberRecords>, Failure> {
     let name = path.display();
-    let readers =
-        if path.is_dir() { read_directory(path, period) } else { read_bundle(path, period) };
+    let readers = if path.is_dir() {
+        read_directory(path, new_reader())
+    } else {
+        read_bundle(path, new_reader)
+    };
     let readers = readers.map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => Failure::new(Exit::NotFound, format!("{name} does not exist")),
         io::ErrorKind::PermissionDenied => {
@@ -53,7 +60,7 @@ pub(super) fn read(path: &Path, period: Period) -> Result<Vec<MemberRecords>, Fa
 }
 
 /// Reads a data directory, or a copy of the recorder's own directory.
-fn read_directory(path: &Path, period: Period) -> io::Result<Vec<Reader>> {
+fn read_directory(path: &Path, mut reader: Reader) -> io::Result<Vec<Reader>> {
     let own = path.join(DIRECTORY);
     let directory = if own.is_dir() { &own } else { path };
     let mut sequences = BTreeSet::new();
@@ -65,7 +72,6 @@ fn read_directory(path: &Path, period: Period) -> io::Result<Vec<Reader>> {
     }
 
     // A running node may remove a file at any time, and one that cannot be read is a gap.
-    let mut reader = Reader::new(period, false);
     for sequence in sequences {
         let read =
             |extension| match fs::read(directory.join(format::file_name(sequence, extension))) {
@@ -74,11 +80,16 @@ fn read_directory(path: &Path, period: Period) -> io::Result<Vec<Reader>> {
             };
         reader.read(&read(SAMPLES)?, &read(TEXTS)?);
     }
+
+    // A node of any release writes this file at each start.
+    let last_start = fs::metadata(path.join("node.lock")).and_then(|file| file.modified()).ok();
+    let last_start = last_start.and_then(|time| Timestamp::try_from(time).ok());
+    reader.set_last_start(last_start.map(Timestamp::as_millisecond));
     Ok(vec![reader])
 }
 
 /// Reads a file of `diag bundle`, in any of its formats.
-fn read_bundle(path: &Path, period: Period) -> io::Result<Vec<Reader>> {
+fn read_bundle(path: &Path, new_reader: &dyn Fn() -> Reader) -> io::Result<Vec<Reader>> {
     let mut head = Vec::new();
     File::open(path)?.take(8).read_to_end(&mut head)?;
     let mut content = Vec::new();
@@ -97,7 +108,7 @@ fn read_bundle(path: &Path, period: Period) -> io::Result<Vec<Reader>> {
     }
 
     let read = |node: &Value| {
-        let mut reader = Reader::new(period, false);
+        let mut reader = new_reader();
         let files = node[RECORDS_KEY]["files"].as_array().into_iter().flatten();
         for file in files.filter_map(|file| BASE64_STANDARD.decode(file.as_str()?).ok()) {
             reader.read(&file, &[]);
