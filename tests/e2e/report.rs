@@ -14,6 +14,7 @@ use rq_tests::{
     cluster::{Caller, Cluster, Stream},
     wait_until,
 };
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::desk::Desk;
@@ -270,6 +271,45 @@ fn a_rolling_restart_is_no_incident() {
     assert_eq!(report.matches("has no records: it was shut down").count(), 3, "{report}");
     assert!(!report.contains("an election"), "{report}");
     assert_eq!(report.matches("created the table t").count(), 1, "{report}");
+}
+
+#[test]
+fn a_leader_that_is_stopped_on_request_is_no_incident_while_its_records_are_missing() {
+    let mut cluster = Cluster::start(3);
+    cluster.node(0).execute(r#"["CREATE TABLE t (a)"]"#);
+    let stopped = cluster.wait_leader();
+    let [witness, other] = [1, 2].map(|offset| (stopped + offset) % 3);
+    cluster.stop(stopped);
+
+    let desk = desk_at(cluster.node(witness));
+    let missed = format!("could not reach {}, which had shut down", Cluster::id(stopped));
+    let requested = "was asked to step down or to stop";
+    let report = report_with(&desk, &[&missed, requested, "is missing"]);
+    assert!(report.starts_with("No incident"), "{report}");
+
+    // The directory of any one member says the same.
+    wait_until("the link is on disk", || {
+        stored(cluster.node(witness), "samples").contains("member_stopped")
+    });
+    cluster.stop(witness);
+    cluster.stop(other);
+    let line = format!("rqctl report --dir {}", cluster.directory(witness).display());
+    let report = desk.expect(&line, 0, requested);
+    assert!(report.contains("No incident"), "{report}");
+}
+
+#[test]
+fn a_quiet_node_has_no_incident_until_its_process_is_paused() {
+    let mut node = Node::start();
+    node.execute(r#"["CREATE TABLE t (a)"]"#);
+    let desk = desk_at(&node);
+    let report = report_with(&desk, &["No incident", "CREATE TABLE t …"]);
+    assert!(!report.contains("(a)"), "{report}");
+
+    node.process().signal(Signal::STOP);
+    thread::sleep(Duration::from_secs(7));
+    node.process().signal(Signal::CONT);
+    report_with(&desk, &["1 incident", "did not run for", "was suspended"]);
 }
 
 #[test]
