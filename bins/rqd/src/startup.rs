@@ -144,7 +144,6 @@ async fn serve(config: Config, mut signals: Signals) -> Result<(), String> {
             return Ok(());
         }
     };
-    rq_resolver::save();
     restore::expect(&config, &node);
     let archive = archive::start(&config, &node, &slot);
     slot.show_setup(setup::describe(&config, backups.as_ref(), &node));
@@ -407,6 +406,7 @@ async fn open_store(
         }
         message
     })?;
+    rq_resolver::save();
     tracing::info!(
         component = "store",
         "store opened with node ID {}, listening on {}",
