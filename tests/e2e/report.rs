@@ -258,7 +258,7 @@ fn a_rolling_restart_is_no_incident() {
         // The first member stays down until the others have noticed.
         if member == 0 {
             wait_until("a link is broken", || {
-                stored(cluster.node(1), "samples").contains(r#""link_broken""#)
+                stored(cluster.node(1), "samples").contains("member_stopped")
             });
         }
         cluster.launch_again(member);

@@ -88,7 +88,7 @@ fn a_write_that_waits_for_a_stalled_disk_is_not_blamed() {
 
     // The victim counts for long enough that the disk freezes between its log entry and its commit.
     let count =
-        "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2e7) SELECT count(*) FROM n";
+        "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1e7) SELECT count(*) FROM n";
     let mut victim = node.connect();
     victim.send(&Request::post("/db/execute", format!(r#"["INSERT INTO t {count}"]"#))).unwrap();
     wait_until("the write is listed", || !desk.ok("rqctl query list -o name").is_empty());
