@@ -5,7 +5,7 @@ import { mkdtemp, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { useBrowser } from "./fixture.js";
+import { eventually, useBrowser } from "./fixture.js";
 import { agreement, PROTECTED, post, rqctl, startCluster } from "./nodes.js";
 
 const visit = useBrowser();
@@ -71,6 +71,28 @@ test("a follower's console shows the problems of the other nodes", async (t) => 
   await other.start(["-join-attempts", "1000"]);
   await agreement(page, host, /^No leader/, /node n3 restarted with an empty disk and cannot vote/);
   assert.deepEqual(faults, []);
+});
+
+test("the last backup is still known after the leader has crashed", async (t) => {
+  const { nodes, end } = await startCluster();
+  t.after(end);
+  const [leader, { address }] = nodes;
+  await post(address, "db/execute", ["CREATE TABLE t (a)"]);
+  await eventually(async () => assert.ok((await get(leader.address, "status")).auto_backups.last_verified_time));
+  await leader.start(PROTECTED);
+
+  const { page } = await visit(`http://${address}/console/`);
+  await page
+    .getByRole("region", { name: "Backups" })
+    .getByText(/^Verified \d.* ago$/)
+    .waitFor({ timeout: 90_000 });
+  assert.match(await rqctl("--host", address, "status"), /ago, verified \d+\w ago/);
+  await eventually(async () => {
+    const metrics = await Promise.all(
+      nodes.map(async (node) => (await fetch(`http://${node.address}/metrics`)).text()),
+    );
+    assert.match(metrics.join(""), /^rq_auto_backup_last_timestamp_seconds [1-9]/m);
+  });
 });
 
 test("a removed node does not judge its former cluster", async (t) => {

@@ -1,5 +1,6 @@
 //! Makes a backup at an interval, if this node is the leader and the database has changed.
 
+mod inheritance;
 mod protection;
 mod pruning;
 
@@ -116,6 +117,8 @@ pub struct Backups<D> {
 struct BackupHistory {
     counts: Counts,
     last: LastBackup,
+    /// The index of the last change for which no further backup is needed.
+    covered_index: u64,
     /// The index of the last change in the backup that this process has made of a damaged database.
     damaged_index: u64,
     /// The name of the last backup, if the configured one holds a backup that must not be overwritten.
@@ -142,11 +145,12 @@ enum Treatment {
     Unchanged,
 }
 
-/// The last backup.
+/// The last backup that this process has made, or has found in the store as the leader.
 #[derive(Clone, Copy, Debug, Default)]
 struct LastBackup {
     index: u64,
     made: Option<Timestamp>,
+    bytes: u64,
     took: GoDuration,
     verified: Option<Timestamp>,
 }
@@ -163,7 +167,7 @@ pub struct Status {
     pub upload_interval: String,
     /// When the last backup was stored; year 1 if there is none.
     pub last_upload_time: String,
-    /// How long the last backup took.
+    /// How long the last backup took; zero if another process made it.
     pub last_upload_duration: String,
     /// The index of the last change in it.
     pub last_index: String,
@@ -192,7 +196,7 @@ pub struct Status {
     pub foreign: Option<ForeignBackup>,
 }
 
-/// Counters of this process.
+/// Counters of this process, and figures about the last backup that it knows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Counts {
     /// Backups stored.
@@ -233,6 +237,7 @@ impl<D: Database> Backups<D> {
         tokio::select! {
             () = self.back_up(stop) => {}
             never = self.check_access() => match never {},
+            never = self.inherit_on_election() => match never {},
             never = self.foreign.watch(&self.config, &self.database) => match never {},
         }
     }
@@ -307,7 +312,7 @@ impl<D: Database> Backups<D> {
     /// Makes a backup if the database has changed since the last one.
     async fn round(&self, stop: &mut Stop) -> Result<(), Error> {
         let index = self.database.last_change();
-        if index <= self.state().last.index {
+        if index <= self.state().covered_index {
             self.state().counts.num_uploads_skipped += 1;
             return Ok(());
         }
@@ -322,7 +327,7 @@ impl<D: Database> Backups<D> {
         if !has_failed && last.as_ref().is_some_and(|last| last.is_same(&origin)) {
             let mut state = self.state();
             state.counts.num_uploads_skipped_id += 1;
-            state.last.index = index;
+            state.covered_index = index;
             return Ok(());
         }
         let (began, time) = (Instant::now(), self.database.now());
@@ -347,12 +352,8 @@ impl<D: Database> Backups<D> {
             unless_stopped(stop, Box::pin(self.remove_copy(spare))).await?;
         }
         let digest = stored?;
-        let verified = if self.config.verify {
-            self.verify(&name, &digest, stop).await?;
-            Some(self.database.now())
-        } else {
-            None
-        };
+        let verified =
+            if self.config.verify { Some(self.verify(&name, &digest, stop).await?) } else { None };
         unless_stopped(stop, Box::pin(self.remove_redundant(&name, spare))).await?;
         if let Some(copy) = own_copy {
             unless_stopped(stop, Box::pin(self.remove_own_copy(&name, &copy))).await?;
@@ -486,11 +487,14 @@ impl<D: Database> Backups<D> {
         if self.database.is_leader() { Ok(()) } else { Err(Error::LostLeadership) }
     }
 
-    /// Reads a backup back and compares it with what was sent. Removes it if they differ.
-    async fn verify(&self, name: &str, sent: &Digest, stop: &mut Stop) -> Result<(), Error> {
+    /// Reads a backup back and compares it with what was sent. Removes it if they differ, and
+    /// otherwise returns the time of the verification.
+    async fn verify(&self, name: &str, sent: &Digest, stop: &mut Stop) -> Result<Timestamp, Error> {
         let blob = self.config.store.blob(name)?;
         if unless_stopped(stop, async { Ok(blob.digest().await?) }).await? == *sent {
-            return Ok(());
+            let time = self.database.now();
+            unless_stopped(stop, Box::pin(self.record_verification(time))).await?;
+            return Ok(time);
         }
         self.check_leadership()?;
         blob.delete().await?;
@@ -508,20 +512,21 @@ impl<D: Database> Backups<D> {
         (state.failure, state.inaccessible) = (None, None);
         state.counts.num_uploads_ok += 1;
         state.counts.total_upload_bytes += digest.bytes;
-        state.counts.last_upload_bytes = digest.bytes;
-        let made = self.database.now();
-        state.counts.last_upload_timestamp = made.as_second();
-        if let Some(verified) = verified {
-            state.counts.last_verified_timestamp = verified.as_second();
-        }
-        let verified = verified.or(state.last.verified);
-        state.last = LastBackup { index, made: Some(made), took: began.elapsed().into(), verified };
+        state.covered_index = index;
+        state.last = LastBackup {
+            index,
+            made: Some(self.database.now()),
+            bytes: digest.bytes,
+            took: began.elapsed().into(),
+            verified: verified.or(state.last.verified),
+        };
     }
 
     /// The backup status of this process.
     pub fn status(&self) -> Status {
         let state = self.state();
-        let LastBackup { index, made, took, verified } = state.last;
+        let LastBackup { index, made, took, verified, .. } = state.last;
+        let index = index.max(state.covered_index);
         let failure = state.failure.clone().or_else(|| state.inaccessible.clone());
         let access_verified = state.is_access_verified;
         let stored_as = state.other_name.clone();
@@ -556,7 +561,14 @@ impl<D: Database> Backups<D> {
 
     /// The current counters.
     pub fn counts(&self) -> Counts {
-        self.state().counts
+        let state = self.state();
+        let seconds = |time: Option<Timestamp>| time.map_or(0, Timestamp::as_second);
+        Counts {
+            last_upload_bytes: state.last.bytes,
+            last_upload_timestamp: seconds(state.last.made),
+            last_verified_timestamp: seconds(state.last.verified),
+            ..state.counts
+        }
     }
 
     /// A poisoned lock only says that a thread panicked; there are no invariants between the fields.

@@ -63,6 +63,14 @@ impl Origin {
     }
 }
 
+/// A backup in the store that has a record of its content.
+pub(crate) struct StoredBackup {
+    pub(crate) name: String,
+    pub(crate) origin: Origin,
+    /// When it was taken, if the record or the name says so.
+    pub(crate) time: Option<Timestamp>,
+}
+
 /// The content of [`METADATA_FILE`].
 #[derive(Serialize, Deserialize)]
 struct MetadataFile {
@@ -203,25 +211,41 @@ impl Destination {
         self.store.cold_storage_class()
     }
 
-    /// The origin of the last backup, if there is one and it has a record. `timestamp` says whether names carry a time.
+    /// The origin of the [last backup](Self::last_backup).
     pub(crate) async fn last_origin(&self, timestamp: bool) -> Result<Option<Origin>, Error> {
-        let Some(id_key) = self.id_key() else { return self.origin_from_file(timestamp).await };
+        Ok(self.last_backup(timestamp).await?.map(|backup| backup.origin))
+    }
+
+    /// The last backup, if there is one and it has a record. `timestamp` says whether names carry a time.
+    pub(crate) async fn last_backup(&self, timestamp: bool) -> Result<Option<StoredBackup>, Error> {
+        let Some(id_key) = self.id_key() else { return self.backup_from_file(timestamp).await };
         let name = if timestamp { self.newest().await? } else { Some(self.name.clone()) };
         let Some(name) = name else { return Ok(None) };
         let mut metadata = self.blob(&name)?.metadata().await?;
-        Ok(metadata.remove(id_key).map(|id| Origin { id, cluster: metadata.remove(CLUSTER_KEY) }))
+        let Some(id) = metadata.remove(id_key) else { return Ok(None) };
+        let origin = Origin { id, cluster: metadata.remove(CLUSTER_KEY) };
+        let time = if timestamp { name::time(&name) } else { None };
+        Ok(Some(StoredBackup { name, origin, time }))
     }
 
     /// Reads [`METADATA_FILE`]. Ignores it if its backup was deleted, or does not have the configured name.
-    async fn origin_from_file(&self, timestamp: bool) -> Result<Option<Origin>, Error> {
+    async fn backup_from_file(&self, timestamp: bool) -> Result<Option<StoredBackup>, Error> {
         let file = self.blob(METADATA_FILE)?;
         let Some(version) = file.get().await? else { return Ok(None) };
-        let MetadataFile { id, name, cluster, .. } = serde_json::from_slice(&version.content)
+        let record: MetadataFile = serde_json::from_slice(&version.content)
             .map_err(|error| Error::file(file.to_string())(error.into()))?;
-        let found = name.file_name().unwrap_or_default().to_string_lossy();
+        let found = record.name.file_name().unwrap_or_default().to_string_lossy();
         let matches =
             if timestamp { name::is_stamped(&found, &self.name) } else { found == self.name };
-        Ok((matches && self.blob(&found)?.exists().await?).then_some(Origin { id, cluster }))
+        if !matches || !self.blob(&found)?.exists().await? {
+            return Ok(None);
+        }
+
+        Ok(Some(StoredBackup {
+            name: found.into_owned(),
+            origin: Origin { id: record.id, cluster: record.cluster },
+            time: Timestamp::from_millisecond(record.timestamp).ok(),
+        }))
     }
 
     /// Stores a backup, and returns the digest of what was sent.

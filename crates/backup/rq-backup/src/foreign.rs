@@ -17,9 +17,9 @@ use crate::{
 };
 
 /// How often a node checks whether it has become the leader.
-const LEADER_POLL: Duration = Duration::from_secs(1);
-/// How often the leader checks whether a foreign backup still exists.
-const STORE_POLL: Duration = Duration::from_secs(15);
+pub(crate) const LEADER_POLL: Duration = Duration::from_secs(1);
+/// How often the leader repeats a check of the store.
+pub(crate) const STORE_POLL: Duration = Duration::from_secs(15);
 
 /// The last automatic backup of another cluster at this cluster's destination.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -91,7 +91,7 @@ impl<D: Database> Backups<D> {
     async fn keep_unidentified(&self, cluster: &str) -> Result<(), Error> {
         let has_replaced_it = {
             let state = self.state();
-            state.last.made.is_some() && state.other_name.is_none()
+            state.counts.num_uploads_ok > 0 && state.other_name.is_none()
         };
         if has_replaced_it {
             return Ok(());

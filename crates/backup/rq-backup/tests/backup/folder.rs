@@ -116,6 +116,46 @@ async fn each_change_is_backed_up_once_also_after_a_restart() {
 }
 
 #[tokio::test]
+async fn a_new_leader_reports_the_last_backup_before_its_first_interval() {
+    for more in [r#", "verify": true"#, r#", "verify": true, "timestamp": true"#] {
+        let folder = tempfile::tempdir().unwrap();
+        let config = config(folder.path(), more);
+        let data = MockDatabase::of_cluster("one", 7);
+        let other_data = MockDatabase::of_cluster("one", 7);
+        other_data.follows.store(true, SeqCst);
+        let other = Node::start(&config.replace("10ms", "24h"), &other_data);
+
+        // The second election of the other node finds a newer backup than its first.
+        for change in [7, 8] {
+            data.change.store(change, SeqCst);
+            let node = Node::start(&config, &data);
+            let made = node.until(|counts| counts.num_uploads_ok == 1).await;
+            node.stop().await;
+
+            other_data.follows.store(false, SeqCst);
+            let verified = made.last_verified_timestamp;
+            let found = other.until(|counts| counts.last_verified_timestamp == verified).await;
+            assert_eq!(found.last_upload_bytes, made.last_upload_bytes);
+            // The record has the time at which the backup began, and the mock's clock ticks whenever it is read.
+            assert_eq!(found.last_upload_timestamp, verified - 1);
+            let status = other.backups.status();
+            assert_eq!(status.last_index, change.to_string());
+            assert!(status.last_upload_time.starts_with("2026-01-02"), "{status:?}");
+
+            other_data.follows.store(true, SeqCst);
+            tokio::time::sleep(Duration::from_secs(2)).await;
+        }
+        assert_eq!(other.stop().await.num_uploads_ok, 0);
+
+        let stranger = MockDatabase::of_cluster("two", 1);
+        let node = Node::start(&config.replace("10ms", "24h"), &stranger);
+        node.until(|_| node.backups.status().foreign.is_some()).await;
+        let counts = node.stop().await;
+        assert_eq!((counts.last_upload_timestamp, counts.last_verified_timestamp), (0, 0));
+    }
+}
+
+#[tokio::test]
 async fn another_cluster_at_the_same_index_is_backed_up() {
     let folder = tempfile::tempdir().unwrap();
     // A backup without a cluster ID, such as rqlite's, is assumed to be from this cluster.

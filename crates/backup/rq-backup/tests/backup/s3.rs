@@ -161,6 +161,19 @@ async fn the_newest_timestamped_backup_is_restored() {
 }
 
 #[tokio::test]
+async fn a_new_leader_reports_the_last_backup_in_the_bucket() {
+    for more in [r#", "verify": true"#, r#", "verify": true, "timestamp": true"#] {
+        let server = Server::start().await;
+        back_up(&server, more, "one", 7).await;
+        let daily = config(&server, more).replace("10ms", "24h");
+        let node = Node::start(&daily, &MockDatabase::of_cluster("one", 7));
+        let counts = node.until(|counts| counts.last_upload_timestamp > 0).await;
+        assert!(counts.last_upload_bytes > 0 && counts.last_verified_timestamp > 0, "{counts:?}");
+        assert_eq!(node.stop().await.num_uploads_ok, 0);
+    }
+}
+
+#[tokio::test]
 async fn a_backup_that_fails_verification_is_repeated() {
     let server = Server::start().await;
     let data = MockDatabase::at(12);

@@ -27,10 +27,10 @@ export function backups(seen) {
       hint("For automatic backups, start every node with ", code("-auto-backup"), "."),
     );
   }
-  // Each node knows the backups that it made while it was the leader.
+  // Each node knows the last backup as of the time when it was the leader.
   const uploaded = latest(automatic.map((it) => it.last_upload_time));
   const verified = latest(automatic.map((it) => it.last_verified_time));
-  if (uploaded === 0) return card("Backups", "None since the nodes started", ...seeLeader(seen, "makes the backups"));
+  if (uploaded === 0) return card("Backups", "None known", ...seeLeader(seen, "makes the backups"));
   return card(
     "Backups",
     verified > 0 ? `Verified ${ago(verified, now)}` : "Not verified",

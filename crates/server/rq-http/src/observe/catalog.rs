@@ -231,11 +231,11 @@ metrics! {
     AUTO_BACKUPS_FAILED_TOTAL: Counter "rq_auto_backups_failed_total"
         "Automatic backups that failed.";
     AUTO_BACKUP_LAST_TIMESTAMP_SECONDS: Gauge "rq_auto_backup_last_timestamp_seconds"
-        "Time of this node's last automatic backup, in seconds since the Unix epoch; 0 if none.";
+        "Time of the last automatic backup that this node knows, in seconds since the Unix epoch; 0 if none.";
     AUTO_BACKUP_LAST_BYTES: Gauge "rq_auto_backup_last_bytes"
-        "Size of this node's last automatic backup.";
+        "Size of the last automatic backup that this node knows.";
     AUTO_BACKUP_VERIFIED_TIMESTAMP_SECONDS: Gauge "rq_auto_backup_verified_timestamp_seconds"
-        "Time at which this node last verified an automatic backup, in seconds since the Unix epoch; 0 if never.";
+        "Time of the last verification of an automatic backup that this node knows, in seconds since the Unix epoch; 0 if none.";
 
     // The archive
     ARCHIVE_FOLLOWED_TIMESTAMP_SECONDS: Gauge "rq_archive_followed_timestamp_seconds"
