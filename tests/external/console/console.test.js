@@ -119,6 +119,58 @@ describe("the editor", () => {
     assert.deepEqual(await rows(page, "Result"), [["0", "2"]]);
   });
 
+  test("mentions commits only if the statements before an error may have made one", async () => {
+    const { page } = await visit(`${address}#sql`);
+    for (const [earlier, hasCommitted] of /** @type {const} */ ([
+      ["SELECT 1", false],
+      ["PRAGMA table_info(users); WITH a AS (SELECT 1) SELECT * FROM a", false],
+      ["BEGIN; SELECT 1; COMMIT", false],
+      ["BEGIN; DELETE FROM notes; ROLLBACK", false],
+      ["WITH a AS (SELECT 1) INSERT INTO notes SELECT * FROM a RETURNING *", true],
+      ["INSERT INTO notes VALUES (1); BEGIN; DELETE FROM notes; ROLLBACK", true],
+    ])) {
+      await run(page, `${earlier}; SELECT * FROM missing`);
+      const summary = await page.locator("#results > :first-child").innerText();
+      assert.match(summary, hasCommitted ? /failed\. Changes committed/ : /^Statement \d of \d failed\.$/, earlier);
+    }
+  });
+
+  test("says that a failed statement has kept its earlier rows, if it has", async () => {
+    await execute("CREATE TABLE orders (id UNIQUE ON CONFLICT FAIL)", "INSERT INTO orders VALUES (0)");
+    const { page } = await visit(`${address}#sql`);
+    const committed = /made before its error were committed/;
+    for (const [sql, said, count] of /** @type {const} */ ([
+      ["INSERT OR FAIL INTO orders VALUES (1), (0)", committed, 2],
+      ["SELECT 1; INSERT INTO orders VALUES (2), (0)", committed, 3],
+      ["INSERT OR FAIL INTO orders VALUES (0), (3)", undefined, 3],
+      ["INSERT OR ABORT INTO orders VALUES (3), (0)", undefined, 3],
+      ["BEGIN; INSERT OR FAIL INTO orders VALUES (3), (0); COMMIT", undefined, 3],
+      ["INSERT OR FAIL INTO orders VALUES (3), (0); BEGIN", committed, 4],
+      ["BEGIN; INSERT OR FAIL INTO orders VALUES (4), (0)", /still open, and includes the changes/, 4],
+    ])) {
+      await run(page, sql);
+      const shown = await page.locator("#results").innerText();
+      assert.match(shown, /UNIQUE constraint failed/, sql);
+      if (said === undefined) assert.doesNotMatch(shown, /before its error/, sql);
+      else assert.match(shown, said, sql);
+      assert.deepEqual(await execute("SELECT count(*) FROM orders"), [[count]], sql);
+    }
+    await run(page, "COMMIT; SELECT * FROM missing");
+    await page.getByText("Changes committed by the first statement remain.").waitFor();
+    assert.deepEqual(await execute("SELECT count(*) FROM orders"), [[5]]);
+  });
+
+  test("ends the node's message with a full stop before it adds its own", async () => {
+    const { page } = await visit(`${address}#sql`);
+    await page.route(/db\/request/, (route) =>
+      route.request().postData()?.includes("SELECT 2")
+        ? route.fulfill({ status: 503, body: "leader not found\n" })
+        : route.fallback(),
+    );
+    await run(page, "INSERT INTO notes VALUES (1); SELECT 2");
+    await page.getByText("leader not found. Changes committed by the first statement remain.").waitFor();
+  });
+
   test("rolls back a transaction in which a statement fails", async () => {
     const { page } = await visit(`${address}#sql`);
     const failing = "UPDATE users SET rate = 7; INSERT INTO users (id, name) VALUES (1, ''); DELETE FROM notes";
@@ -369,9 +421,9 @@ describe("backup and restore", () => {
   test("a table that is not there is refused", async () => {
     const { page } = await visit(`${address}#backup`);
     await page.locator("#backup-form-of").selectOption("fmt=sql");
-    await page.locator("#backup-tables").fill("users, Notes");
+    await page.locator("#backup-tables").fill("Users, missing");
     await page.getByRole("button", { name: "Download" }).click();
-    await page.getByText("There is no table Notes").waitFor();
+    await page.getByText("There is no table missing.").waitFor();
   });
 
   test("a backup is downloaded, and restored once the word is typed", async () => {
@@ -381,6 +433,7 @@ describe("backup and restore", () => {
       page.getByRole("button", { name: "Download" }).click(),
     ]);
     assert.match(download.suggestedFilename(), /^\d{4}-\d\d-\d\dT\d{6}\.sqlite$/);
+    await page.getByText("Done: the node has created the backup.").waitFor();
     const file = await download.path();
     assert.equal((await readFile(file)).subarray(0, 15).toString(), "SQLite format 3");
     await execute("DROP TABLE users");
@@ -424,6 +477,10 @@ describe("backup and restore", () => {
     );
     await page.getByRole("button", { name: "Download" }).click();
     await page.getByText("The request failed: leader not found").waitFor();
+
+    await page.unroute(/db\/backup\/.*sql/);
+    await page.getByRole("button", { name: "Download" }).click();
+    await page.getByText("Done: the node has created the backup.").waitFor();
   });
 });
 
@@ -442,6 +499,20 @@ describe("history", () => {
     await page.getByRole("button", { name: "Search" }).click();
     await page.getByText("No recorded write matches.").waitFor();
     assert.deepEqual(faults, []);
+  });
+
+  test("names the console as the client of its writes, and finds a row only with its table", async () => {
+    const { page } = await visit(`${address}#sql`);
+    await run(page, "UPDATE users SET rate = 3 WHERE id = 1");
+    await page.getByRole("link", { name: "History" }).click();
+    await page.getByRole("textbox", { name: "Key of a row" }).fill("1");
+    await page.getByRole("button", { name: "Search" }).click();
+    await page.getByText('Enter that table under "Changed table".').waitFor();
+    await page.getByRole("textbox", { name: "Changed table" }).fill("users");
+    await page.getByRole("button", { name: "Search" }).click();
+    const summary = await page.locator("#history-list summary").first().innerText();
+    assert.match(summary, /\bconsole\b.*SET rate = 3/);
+    assert.doesNotMatch(summary, /Mozilla/);
   });
 
   test("lists migrations with what they lost", async () => {
@@ -512,6 +583,17 @@ describe("changes", () => {
     await execute("INSERT INTO users VALUES (2, 'Grace', x'00ff', 2.0)");
     await page.getByText("users 2").waitFor();
     assert.deepEqual(await page.locator("#changes-list ins").allInnerTexts(), ["2", "Grace", "x'00ff'", "2.0"]);
+  });
+
+  test("name a table that does not exist, and follow it once it does", async () => {
+    const { page } = await visit(`http://${NODE}/console/#changes`);
+    await page.getByRole("textbox", { name: "Tables" }).fill("USERS, orders");
+    await page.getByRole("button", { name: "Follow" }).click();
+    await page.getByText("Waiting for changes").waitFor();
+    await page.getByText("There is no table orders.").waitFor();
+    assert.equal(await page.getByText("There is no table").count(), 1);
+    await execute("CREATE TABLE orders (item)", "INSERT INTO orders VALUES ('tea')");
+    await page.getByText("orders 1").waitFor();
   });
 
   test("a node without them says so", async () => {

@@ -60,6 +60,30 @@ test("a filter compares dates as text, and finds letters in any case", async () 
   }
 });
 
+test("a filter compares numbers in any notation, and refuses other values for a column of numbers", async (t) => {
+  await execute(
+    "CREATE TABLE orders (price REAL, mixed)",
+    "INSERT INTO orders VALUES (0.5, 1), (1500, 'a'), (2500, 'z')",
+    "CREATE VIEW halves AS SELECT price / 2 AS half FROM orders",
+  );
+  t.after(() => execute("DROP VIEW halves"));
+  const { page } = await visit(address);
+  for (const [table, column, operator, value, count] of /** @type {const} */ ([
+    ["halves", "half", ">", ".5", 2],
+    ["halves", "half", "≤", "+750.", 2],
+    ["halves", "half", "=", " 0750 ", 1],
+    ["halves", "half", "<", "2,000", undefined],
+    ["orders", "price", "<", "2,000", undefined],
+    ["orders", "price", "=", "0,5", undefined],
+    ["orders", "mixed", "<", "m", 1],
+  ])) {
+    await page.goto(`${address}#tables/${table}?${new URLSearchParams({ column, operator, value })}`);
+    await page.getByRole("button", { name: `Remove the filter ${column} ${operator} ${value}` }).waitFor();
+    if (count === undefined) await page.getByText(`${column} holds numbers, and "${value}" is not one.`).waitFor();
+    else await page.getByRole("heading", { name: `${table} ${count} of 3 rows` }).waitFor();
+  }
+});
+
 test("the order of a table outlasts a filter and the way back", async () => {
   const { page } = await visit(`${address}#tables/notes`);
   const startsWith = (/** @type {string} */ first) =>

@@ -12,7 +12,7 @@ import { promisify } from "node:util";
 import { eventually } from "./fixture.js";
 
 const RQD = resolve(process.env.RQD ?? "../../../target/debug/rqd");
-const RQCTL = resolve(process.env.RQCTL ?? "../../../target/debug/rqctl");
+export const RQCTL = resolve(process.env.RQCTL ?? "../../../target/debug/rqctl");
 
 /** Finds two free ports. */
 async function freeAddresses() {

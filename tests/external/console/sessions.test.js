@@ -136,35 +136,6 @@ test("a read-only user can open a transaction, but not write in it", async () =>
   await finish(page, "Roll back");
 });
 
-test("a restricted user browses the columns that it was granted", async (context) => {
-  const asOwner = async (/** @type {string[]} */ ...statements) => {
-    const headers = { "Content-Type": "application/json", Authorization: `Basic ${btoa("owner:secret")}` };
-    const response = await fetch(`http://${GUARDED}/db/execute`, {
-      method: "POST",
-      headers,
-      body: JSON.stringify(statements),
-    });
-    assert.doesNotMatch(await response.text(), /error/);
-  };
-  await asOwner(
-    "CREATE TABLE customers (id INTEGER PRIMARY KEY, city, email)",
-    "CREATE TABLE salaries (amount)",
-    "INSERT INTO customers VALUES (1, 'Oslo', 'ada@example.com')",
-  );
-  context.after(() => asOwner("DROP TABLE customers", "DROP TABLE salaries"));
-
-  const { page } = await visit(`http://${GUARDED}/console/#tables`, {
-    httpCredentials: { username: "analyst", password: "secret" },
-  });
-  await page.getByText("Your grants hide 2 columns.").waitFor();
-  await page.getByRole("link", { name: "customers 1" }).waitFor();
-  await page.getByText("Oslo").waitFor();
-  assert.deepEqual(await rows(page, "Rows of customers"), [["Oslo"]]);
-
-  await page.getByRole("link", { name: "salaries no grant" }).click();
-  await page.getByText("this needs the grant select:salaries").waitFor();
-});
-
 test("an open transaction is listed, and can be aborted", async () => {
   const { page } = await visit(editor);
   await run(page, "BEGIN; UPDATE users SET rate = 9 WHERE name = 'Ada'");

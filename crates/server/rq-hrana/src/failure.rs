@@ -71,6 +71,9 @@ pub(crate) struct HranaError {
     pub(crate) code: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) extended_code: Option<&'static str>,
+    /// Whether the statement keeps the changes that it made before it failed, as with `OR FAIL`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) changes_kept: bool,
     /// The kind of a statement's error, for the log.
     #[serde(skip)]
     pub(crate) kind: ErrorKind,
@@ -78,7 +81,13 @@ pub(crate) struct HranaError {
 
 impl HranaError {
     pub(crate) fn new(code: &'static str, message: impl Into<String>) -> Self {
-        Self { message: message.into(), code, extended_code: None, kind: ErrorKind::Other }
+        Self {
+            message: message.into(),
+            code,
+            extended_code: None,
+            changes_kept: false,
+            kind: ErrorKind::Other,
+        }
     }
 
     /// Converts the error of a session.
@@ -89,7 +98,8 @@ impl HranaError {
                     Self::new(RESPONSE_TOO_LARGE, message)
                 }
                 StatementError { code, kind, message } => {
-                    Self { kind, ..Self::sqlite(code, for_client(kind, &message).into_owned()) }
+                    let error = Self::sqlite(code, for_client(kind, &message).into_owned());
+                    Self { kind, changes_kept: kind == ErrorKind::ConstraintKept, ..error }
                 }
             },
             SessionError::Node(error) => Self::of_node(&error),

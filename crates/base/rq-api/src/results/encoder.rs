@@ -133,6 +133,7 @@ pub struct Results {
     options: Options,
     tags_blobs: bool,
     tags_text: bool,
+    marks_kept_changes: bool,
     error_fields: ErrorFields,
     limits: Limits,
     out: Vec<u8>,
@@ -178,6 +179,7 @@ impl Results {
             options,
             tags_blobs: false,
             tags_text: false,
+            marks_kept_changes: false,
             error_fields: ErrorFields::default(),
             limits,
             out,
@@ -213,6 +215,12 @@ impl Results {
     #[must_use]
     pub fn with_tagged_text(self, tags_text: bool) -> Self {
         Self { tags_text, ..self }
+    }
+
+    /// Sets whether a failed statement that keeps changes, as with `OR FAIL`, gets `"changes_kept":true`.
+    #[must_use]
+    pub fn with_kept_changes(self, marks_kept_changes: bool) -> Self {
+        Self { marks_kept_changes, ..self }
     }
 
     /// Sets the fields that report the failure of a statement.
@@ -604,6 +612,9 @@ impl Results {
             self.out.extend_from_slice(if with_rows { b"{\"rows\":[]," } else { b"{" });
         }
         self.write_error_fields(error);
+        if self.marks_kept_changes && error.kind == ErrorKind::ConstraintKept {
+            self.out.extend_from_slice(b",\"changes_kept\":true");
+        }
         let code = Code::from(error.kind);
         if self.options.codes {
             self.out.extend_from_slice(b",\"code\":");

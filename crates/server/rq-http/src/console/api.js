@@ -5,7 +5,7 @@ const PERMISSIONS = [
   ["console/foreign-keys", "query"],
   ["db/query", "query"],
   ["db/request", "query and execute"],
-  ["db/execute", "execute"],
+  ["db/execute", "execute, or a grant to write"],
   ["v3/pipeline", "query, and execute to write"],
   ["db/running", "query and status, and leader-ops to cancel"],
   ["db/statements", "query and status, and leader-ops to reset"],

@@ -4,10 +4,14 @@ import { call, explain, Failure, HEADERS } from "./api.js";
 import { ask } from "./dialogs.js";
 import { byId } from "./dom.js";
 import { bytes } from "./format.js";
-import { rows } from "./query.js";
+import { unknownTables } from "./schema.js";
 
 /** What must be typed before the database is replaced. */
 const CONFIRMATION = "replace";
+/** A page cannot observe a download. It sets this cookie, and the response that carries the backup deletes it. */
+const PENDING = "rq-backup=pending";
+/** How often the cookie is checked, in milliseconds. */
+const PENDING_POLL = 200;
 
 const form = byId("backup-form-of", HTMLSelectElement);
 const compression = byId("backup-compression", HTMLSelectElement);
@@ -21,6 +25,9 @@ const bar = byId("restore-progress", HTMLProgressElement);
 const stop = byId("restore-stop", HTMLButtonElement);
 const restoreStatus = byId("restore-status", HTMLElement);
 
+/** @type {ReturnType<typeof setInterval> | undefined} Checks whether the requested backup is ready. */
+let watching;
+
 /** Initializes both forms. */
 export function start() {
   form.addEventListener("change", () => {
@@ -32,6 +39,7 @@ export function start() {
   });
   // The frame loads a page only if the backup failed. The page holds the error message.
   frame.addEventListener("load", () => {
+    clearInterval(watching);
     const reason = frame.contentDocument?.body?.textContent;
     if (frame.src !== "") backupStatus.textContent = explain("db/backup", 0, reason ?? "");
   });
@@ -52,32 +60,48 @@ async function checkPermission(path, method) {
   });
 }
 
-/** Rejects unknown table names, which the node would silently skip. Does nothing for a user without the query permission. */
-async function checkTables() {
-  const names = tables.value.split(",").map((name) => name.trim());
-  const known = await rows("SELECT name FROM sqlite_schema").catch(() => undefined);
-  const unknown = names.find((name) => name !== "" && known?.values.every(([table]) => table !== name));
-  if (unknown !== undefined) throw new Error(`There is no table ${unknown}. Names are case-sensitive.`);
-}
-
 /** Starts the download of a backup. */
 async function backup() {
+  const isText = form.value === "fmt=sql";
+  clearInterval(watching);
   backupStatus.textContent = "The node is creating the backup. The download starts when it is ready.";
   try {
     await checkPermission("db/backup", "POST");
-    if (form.value === "fmt=sql") await checkTables();
+    const [unknown] = isText ? await unknownTables(tables.value) : [];
+    if (unknown !== undefined) throw new Error(`There is no table ${unknown}.`);
   } catch (error) {
     backupStatus.textContent = String(/** @type {Error} */ (error).message);
     return;
   }
-  const isText = form.value === "fmt=sql";
+
   const parameters = [form.value, compression.value, here.checked ? "noleader" : ""];
   if (isText && tables.value.trim() !== "") parameters.push(`tables=${encodeURIComponent(tables.value.trim())}`);
   const time = new Date().toISOString().slice(0, 19).replaceAll(":", "");
   const suffix =
     (isText ? ".sql" : ".sqlite") + { "": "", compress: ".gz", "compress=zstd": ".zst" }[compression.value];
+  announceWhenReady(time + suffix);
   // The last path segment only names the downloaded file.
   frame.src = `../db/backup/${time}${suffix}?${parameters.filter((parameter) => parameter !== "").join("&")}`;
+}
+
+/**
+ * Reports when the node has created the backup that is about to be requested.
+ * @param {string} name of its file
+ */
+function announceWhenReady(name) {
+  const isPending = () => document.cookie.split("; ").includes(PENDING);
+  // biome-ignore lint/suspicious/noDocumentCookie: the Cookie Store API needs HTTPS.
+  document.cookie = `${PENDING}; Path=/; SameSite=Strict`;
+  if (!isPending()) {
+    backupStatus.textContent = `The backup was requested. It appears among the browser's downloads as ${name}.`;
+    return;
+  }
+  clearInterval(watching);
+  watching = setInterval(() => {
+    if (isPending()) return;
+    clearInterval(watching);
+    backupStatus.textContent = `Done: the node has created the backup. The browser's downloads show when ${name} is saved.`;
+  }, PENDING_POLL);
 }
 
 /** Uploads a file, and shows the progress. */

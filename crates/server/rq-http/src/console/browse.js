@@ -1,9 +1,9 @@
 // The rows of a table: filtered, sorted, linked along foreign keys, and editable.
 
 import { editCell } from "./cell.js";
-import { hint, make } from "./dom.js";
+import { hint, make, problem } from "./dom.js";
 import { exportBar } from "./export.js";
-import { filterBar, parseFilters, tableLink, whereClause } from "./filters.js";
+import { filterBar, objection, parseFilters, tableLink, whereClause } from "./filters.js";
 import { plural } from "./format.js";
 import { grid, PAGE } from "./grid.js";
 import { recall, remember } from "./memory.js";
@@ -11,10 +11,12 @@ import { query, rows } from "./query.js";
 import * as schema from "./schema.js";
 import { identifier, literal, quoted } from "./statements.js";
 import { structure } from "./structure.js";
+import { covers } from "./user.js";
 import { asText } from "./values.js";
 
-/** @import { Order } from "./grid.js" */
+/** @import { Order, RowSource } from "./grid.js" */
 /** @import { Column, Reference, Table } from "./schema.js" */
+/** @import { User } from "./user.js" */
 /** @import { Value } from "./values.js" */
 
 /** Timeout for counting rows. A table that is not counted in time is shown without a count. */
@@ -68,11 +70,21 @@ async function readable(table, names) {
 }
 
 /**
+ * The part of a table that is shown.
+ * @typedef {object} Selection
+ * @property {string} table
+ * @property {Column[]} columns those that the user may read
+ * @property {string[][]} keys the sets of readable columns that identify a row; in a row, their values follow the others
+ * @property {string} from the table with the WHERE clause of its filters
+ */
+
+/**
  * Renders a table.
  * @param {Table} table
  * @param {URLSearchParams} parameters its filters
+ * @param {User} user
  */
-export async function browse(table, parameters) {
+export async function browse(table, parameters, user) {
   const [[declared], references] = await Promise.all([schema.columns([table]), schema.references(table.name)]);
   if (declared instanceof Error) throw declared;
 
@@ -80,34 +92,78 @@ export async function browse(table, parameters) {
   const granted = await readable(table.name, [...new Set([...declared.map(({ name }) => name), ...allKeys.flat()])]);
   const columns = declared.filter(({ name }) => granted.includes(name));
   const keys = allKeys.filter((key) => key.every((name) => granted.includes(name)));
-  const hidden = declared.length - columns.length;
+  const editable = declared
+    .filter(({ name, isGenerated }) => !isGenerated && covers(user.update, table.name, name))
+    .map((column) => ({ ...column, isReadable: granted.includes(column.name) }));
+  const isEditable = keys.length > 0 && editable.length > 0;
 
   const names = columns.map(({ name }) => name);
   const filters = parseFilters(parameters, names);
-  const from = quoted(table.name) + whereClause(table.name, filters);
-  const selected = [...names.map(shortened), ...keys.flat().map((key) => `${quoted(table.name)}.${quoted(key)}`)];
   const total = make("span", { className: "hint" });
-  const orderKey = `order of ${table.name}`;
-  /** @type {Order | undefined} */
-  let order = JSON.parse(recall(orderKey, "sessionStorage") ?? "null") ?? undefined;
-  if (!names.includes(order?.column ?? "")) order = undefined;
-  const ordered = () => from + orderClause(table.name, order);
-  /** @type {WeakMap<Value[], number>} The position of each row that is shown. */
-  const positions = new WeakMap();
+  const hidden = declared.length - columns.length;
+  const top = [
+    make("h2", {}, table.name, " ", total),
+    structure(table.name, declared, references),
+    ...(hidden === 0 ? [] : [hint(`Your grants hide ${plural(hidden, "column")}.`)]),
+    ...(isEditable || allKeys.length === 0 ? [] : [missingGrant(table.name, allKeys[0], editable.length > 0)]),
+    filterBar(table.name, names, filters),
+  ];
+  const refusal = await objection(table.name, filters);
+  if (refusal !== undefined) return [...top, problem(refusal)];
 
+  const from = quoted(table.name) + whereClause(table.name, filters);
   async function recount() {
     const [shown, all] = await count(filters.length === 0 ? [from] : [from, quoted(table.name)]);
     if (typeof shown !== "number") return;
     total.textContent =
       typeof all !== "number" ? plural(shown, "row") : `${shown.toLocaleString()} of ${plural(all, "row")}`;
   }
-
   const edit = async (/** @type {Value[]} */ row, /** @type {number | undefined} */ column) => {
-    await editCell(table.name, columns, rowCondition(keys, row.slice(names.length)), column);
+    const chosen = column === undefined ? undefined : names[column];
+    await editCell(table.name, editable, rowCondition(keys, row.slice(names.length)), chosen);
     recount();
   };
+
+  const { allRows, ...source } = rowSource({ table: table.name, columns, keys, from });
+  const content = grid(`Rows of ${table.name}`, {
+    ...source,
+    readOnly: names.map((name) => editable.every((column) => column.name !== name)),
+    links: (row, column) => links(table.name, references, names, row, names[column]),
+    edit: isEditable ? edit : undefined,
+  });
+  recount();
+  return [...top, content, exportBar(table.name, allRows)];
+}
+
+/**
+ * Says which grant the user lacks to edit a table.
+ * @param {string} table
+ * @param {string[]} key the columns that identify a row
+ * @param {boolean} mayUpdate whether the user may update any column
+ */
+function missingGrant(table, key, mayUpdate) {
+  if (!mayUpdate) return hint(`Editing needs the grant update:${table}, or the permission execute.`);
+  return hint(`Editing needs the grant select:${table}, or select on ${key.join(" and ")}, to identify a row.`);
+}
+
+/**
+ * Reads the rows of a selection, in the order that the user has chosen for its table.
+ * @param {Selection} selection
+ * @returns {RowSource & {allRows: () => ReturnType<typeof rows>}}
+ */
+function rowSource({ table, columns, keys, from }) {
+  const names = columns.map(({ name }) => name);
+  const selected = [...names.map(shortened), ...keys.flat().map((key) => `${quoted(table)}.${quoted(key)}`)].join(", ");
+  const orderKey = `order of ${table}`;
+  /** @type {Order | undefined} */
+  let order = JSON.parse(recall(orderKey, "sessionStorage") ?? "null") ?? undefined;
+  if (!names.includes(order?.column ?? "")) order = undefined;
+  const ordered = () => from + orderClause(table, order);
+  /** @type {WeakMap<Value[], number>} The position of each row that is shown. */
+  const positions = new WeakMap();
+
   const page = async (/** @type {number} */ offset) => {
-    const { values } = await rows(`SELECT ${selected.join(", ")} FROM ${ordered()} LIMIT ${PAGE + 1} OFFSET ${offset}`);
+    const { values } = await rows(`SELECT ${selected} FROM ${ordered()} LIMIT ${PAGE + 1} OFFSET ${offset}`);
     for (const [at, row] of values.entries()) positions.set(row, offset + at);
     return values;
   };
@@ -117,20 +173,17 @@ export async function browse(table, parameters) {
     const source =
       keys.length === 0
         ? `${ordered()} LIMIT 1 OFFSET ${positions.get(row)}`
-        : `${quoted(table.name)} WHERE ${rowCondition(keys, row.slice(names.length))}`;
-    const { values } = await rows(
-      `SELECT ${quoted(table.name)}.${quoted(names[column])}, ${selected.join(", ")} FROM ${source}`,
-    );
+        : `${quoted(table)} WHERE ${rowCondition(keys, row.slice(names.length))}`;
+    const { values } = await rows(`SELECT ${quoted(table)}.${quoted(names[column])}, ${selected} FROM ${source}`);
     const [value, ...shown] = values[0] ?? [];
     if (value === undefined || (keys.length === 0 && JSON.stringify(shown) !== JSON.stringify(row))) {
       throw new Error("The row has changed. Reload the page to see it.");
     }
     return value;
   };
-  const content = grid(`Rows of ${table.name}`, {
+  return {
     columns: names,
     types: columns.map(({ type }) => type),
-    readOnly: columns.map(({ isGenerated }) => isGenerated),
     rows: page,
     whole,
     order,
@@ -138,18 +191,8 @@ export async function browse(table, parameters) {
       order = chosen;
       remember(orderKey, JSON.stringify(chosen ?? null), "sessionStorage");
     },
-    links: (row, column) => links(table.name, references, names, row, names[column]),
-    edit: keys.length === 0 ? undefined : edit,
-  });
-  recount();
-  return [
-    make("h2", {}, table.name, " ", total),
-    structure(table.name, declared, references),
-    ...(hidden === 0 ? [] : [hint(`Your grants hide ${plural(hidden, "column")}.`)]),
-    filterBar(table.name, names, filters),
-    content,
-    exportBar(table.name, () => rows(`SELECT ${names.map(quoted).join(", ")} FROM ${ordered()}`)),
-  ];
+    allRows: () => rows(`SELECT ${names.map(quoted).join(", ")} FROM ${ordered()}`),
+  };
 }
 
 /**

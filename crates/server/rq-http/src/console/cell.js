@@ -2,16 +2,19 @@
 
 import { byId, make, problem } from "./dom.js";
 import { rows, write } from "./query.js";
-import { identifier, literal } from "./statements.js";
+import { identifier, isNumeral, literal } from "./statements.js";
 import { asText } from "./values.js";
 
 /** @import { Column } from "./schema.js" */
 /** @import { Value } from "./values.js" */
 
+/** @typedef {Column & {isReadable: boolean}} EditableColumn */
+
 const dialog = byId("cell", HTMLDialogElement);
 const column = byId("cell-column", HTMLSelectElement);
 const type = byId("cell-type", HTMLSelectElement);
 const input = byId("cell-value", HTMLTextAreaElement);
+const hiddenNote = byId("cell-hidden", HTMLElement);
 const preview = byId("cell-update", HTMLElement);
 const trouble = byId("cell-problem", HTMLElement);
 const submit = byId("cell-run", HTMLButtonElement);
@@ -21,12 +24,12 @@ const GONE = "The row no longer exists, or its key has changed.";
 /**
  * Opens the dialog, and resolves when it is closed.
  * @param {string} table
- * @param {Column[]} columns
+ * @param {EditableColumn[]} columns those that the user may change
  * @param {string} condition selects the row
- * @param {number} [chosen] the index of the column, which must not be generated
+ * @param {string} [chosen] the name of one of the columns; by default, the first outside of the primary key
  */
-export function editCell(table, columns, condition, chosen = firstEditable(columns)) {
-  /** @type {Value | undefined} The stored value, once it has been read. */
+export function editCell(table, columns, condition, chosen = columns.find(({ key }) => key === 0)?.name) {
+  /** @type {Value | undefined} The stored value, once it has been read. A hidden value counts as NULL. */
   let stored;
   let isTouched = false;
 
@@ -35,12 +38,12 @@ export function editCell(table, columns, condition, chosen = firstEditable(colum
     stored = undefined;
     isTouched = false;
     input.value = "";
+    hiddenNote.hidden = columns[at].isReadable;
     update();
     try {
       // The page of rows has only the beginning of a long value.
-      const { values } = await rows(
-        `SELECT ${identifier(columns[at].name)} FROM ${identifier(table)} WHERE ${condition}`,
-      );
+      const selected = columns[at].isReadable ? identifier(columns[at].name) : "NULL";
+      const { values } = await rows(`SELECT ${selected} FROM ${identifier(table)} WHERE ${condition}`);
       if (at !== column.selectedIndex) return;
       if (values.length === 0) throw new Error(GONE);
       stored = values[0][0];
@@ -58,7 +61,7 @@ export function editCell(table, columns, condition, chosen = firstEditable(colum
     submit.disabled = true;
     preview.textContent = "";
     trouble.replaceChildren();
-    if (stored === undefined) return;
+    if (stored === undefined || (!isTouched && !columns[column.selectedIndex].isReadable)) return;
     try {
       // The page cannot represent every value exactly, such as text that is not UTF-8.
       const name = identifier(columns[column.selectedIndex].name);
@@ -70,8 +73,11 @@ export function editCell(table, columns, condition, chosen = firstEditable(colum
     }
   }
 
-  column.replaceChildren(...columns.map(({ name, isGenerated }) => make("option", { disabled: isGenerated }, name)));
-  column.selectedIndex = chosen;
+  column.replaceChildren(...columns.map(({ name }) => make("option", {}, name)));
+  column.selectedIndex = Math.max(
+    0,
+    columns.findIndex(({ name }) => name === chosen),
+  );
   column.onchange = load;
   type.onchange = input.oninput = () => {
     isTouched = true;
@@ -81,15 +87,6 @@ export function editCell(table, columns, condition, chosen = firstEditable(colum
   dialog.showModal();
   load();
   return new Promise((resolve) => dialog.addEventListener("close", resolve, { once: true }));
-}
-
-/**
- * The index of the first column that can be changed, preferably outside of the primary key.
- * @param {Column[]} columns
- */
-function firstEditable(columns) {
-  const editable = columns.filter(({ isGenerated }) => !isGenerated);
-  return columns.indexOf(editable.find(({ key }) => key === 0) ?? editable[0]);
 }
 
 /** Runs exactly the statement that is shown. */
@@ -128,8 +125,7 @@ function newValue(stored) {
       throw new Error("Enter pairs of hexadecimal digits, such as 00ff.");
     return `x'${trimmed}'`;
   }
-  if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(trimmed))
-    throw new Error("Enter a number such as 42 or 1.5, or choose another type.");
+  if (!isNumeral(trimmed)) throw new Error("Enter a number such as 42 or 1.5, or choose another type.");
   return trimmed;
 }
 

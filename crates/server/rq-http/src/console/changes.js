@@ -4,6 +4,7 @@ import { call, Failure } from "./api.js";
 import { byId, make } from "./dom.js";
 import { shortened } from "./format.js";
 import { lines } from "./lines.js";
+import { unknownTables } from "./schema.js";
 import { asText, parse } from "./values.js";
 
 /** @import { Value } from "./values.js" */
@@ -29,6 +30,7 @@ const tables = byId("changes-tables", HTMLInputElement);
 const since = byId("changes-since", HTMLInputElement);
 const toggle = byId("changes-switch", HTMLButtonElement);
 const status = byId("changes-status", HTMLElement);
+const warnings = byId("changes-warnings", HTMLElement);
 const list = byId("changes-list", HTMLElement);
 
 /** @type {AbortController | undefined} */
@@ -52,6 +54,7 @@ async function follow() {
   let last = since.value.trim();
   /** @type {string | undefined} */
   let cluster;
+  warnAboutUnknownTables();
   while (!signal.aborted) {
     try {
       const query = new URLSearchParams({ exact: "" });
@@ -82,6 +85,13 @@ async function follow() {
   if (signal.aborted) status.textContent = "Stopped.";
   toggle.textContent = "Follow";
   following = undefined;
+}
+
+/** Names the chosen tables that do not exist. They are still followed, because they may be created or have been dropped. */
+async function warnAboutUnknownTables() {
+  warnings.replaceChildren();
+  const unknown = await unknownTables(tables.value);
+  warnings.replaceChildren(...unknown.map((name) => make("p", { className: "warning" }, `There is no table ${name}.`)));
 }
 
 /**

@@ -1,6 +1,6 @@
 // Recognizes statements that destroy data, so that the editor can ask first, as `rqsh` does.
 
-import { significant, unquoted } from "./statements.js";
+import { outermost, significant, unquoted, verb } from "./statements.js";
 
 /**
  * Describes what a statement would destroy, if anything.
@@ -8,12 +8,8 @@ import { significant, unquoted } from "./statements.js";
  * @returns {string | undefined}
  */
 export function danger(statement) {
-  let depth = 0;
   const all = significant(statement);
-  const outer = all.filter(({ text }) => {
-    depth += Number(text === "(") - Number(text === ")");
-    return depth === 0 && text !== ")";
-  });
+  const outer = outermost(all);
   const words = outer.map(({ text }) => text.toLowerCase());
   const name = (/** @type {number} */ at) => unquoted(outer[words[at + 1] === "." ? at + 2 : at]?.text ?? "");
   if (words[0] === "drop" && words.length > 2) {
@@ -21,10 +17,9 @@ export function danger(statement) {
     return words[1] === "table" ? `${dropped} with all its rows` : dropped;
   }
   if (words[0] === "alter" && words.includes("drop")) return `This drops a column or constraint of table ${name(2)}`;
-  const verbs = ["select", "values", "insert", "replace", "update", "delete"];
-  const verb = words[0] === "with" ? words.find((word) => verbs.includes(word)) : words[0];
-  if (verb !== "delete" && verb !== "update") return undefined;
-  const effect = verb === "delete" ? "This deletes" : "This changes";
+  const action = verb(statement);
+  if (action !== "delete" && action !== "update") return undefined;
+  const effect = action === "delete" ? "This deletes" : "This changes";
   const where = outer[words.indexOf("where")];
   if (where === undefined) return `${effect} every row: there is no WHERE`;
   const isConstant = all

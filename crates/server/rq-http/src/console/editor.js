@@ -5,10 +5,10 @@ import { danger } from "./danger.js";
 import { ask } from "./dialogs.js";
 import { button, byId, hint, make, problem } from "./dom.js";
 import { review, sendAfter } from "./foreign-keys.js";
-import { beginning, characterStart } from "./format.js";
+import { beginning, characterStart, sentence } from "./format.js";
 import { recall, remember, rememberChoice } from "./memory.js";
 import * as names from "./names.js";
-import { locate } from "./position.js";
+import { locate, locateAmong } from "./position.js";
 import { outcome, plan, title } from "./results.js";
 import { runScript } from "./script.js";
 import * as session from "./session.js";
@@ -16,6 +16,7 @@ import { keywords, split, tokens } from "./statements.js";
 import * as transactionBar from "./transaction.js";
 import { parse } from "./values.js";
 
+/** @import { Report } from "./script.js" */
 /** @import { Result, Value } from "./values.js" */
 
 /** Number of scripts kept in the history. */
@@ -104,20 +105,38 @@ async function run(isPlan) {
     if (!isPlan && !(await confirmDangers(statements))) return;
     results.replaceChildren(hint("Running …"));
     const options = { values, level: level.value, signal };
-    const report = isPlan ? await showPlans(statements, options) : await showResults(statements, options);
+    const report = await (isPlan ? showPlans : showResults)(statements, options).catch((cause) => {
+      results.replaceChildren(problem(cause));
+      return { results: [], cause };
+    });
     keep(script);
     if (/\b(create|drop|alter|commit|end|release)\b/i.test(source)) names.load();
-    const failed = report.findIndex(({ result }) => result.error !== undefined);
-    if (failed === -1) return;
-    const { statement, result } = report[failed];
-    const earlier = report.slice(0, failed).filter((it) => it.statement === statement).length;
-    const starts = startsOf(statements, source).filter((_, at) => statements[at] === statement);
-    // The console adds statements of its own to some scripts.
-    const place = starts.length === 0 ? undefined : await locate(statement, result.error ?? "");
-    if (place === undefined) return;
-    const start = offset + starts[earlier];
-    results.querySelectorAll(".result")[failed].append(pointer(script, start + place.start, start + place.end));
+
+    const found = await findError(statements, report);
+    if (found === undefined) return;
+    const { index, place } = found;
+    const start = offset + startsOf(statements, source)[index];
+    const position = pointer(script, start + place.start, start + place.end);
+    // A refused statement has no result of its own.
+    if (index < report.results.length) results.querySelectorAll(".result")[index].append(position);
+    else results.firstElementChild?.after(position);
   });
+}
+
+/**
+ * Finds the index of the first statement that failed or was refused, and the place of the error in it.
+ * @param {string[]} statements
+ * @param {Report} report
+ */
+async function findError(statements, { results, cause }) {
+  const index = results.findIndex(({ result }) => result.error !== undefined);
+  if (index !== -1) {
+    const place = await locate(statements[index], results[index].result.error ?? "");
+    return place && { index, place };
+  }
+  if (!(cause instanceof Error)) return undefined;
+  const found = await locateAmong(statements.slice(results.length), cause.message);
+  return found && { index: results.length + found.index, place: found.place };
 }
 
 /**
@@ -186,7 +205,7 @@ async function showResults(statements, options) {
   results.replaceChildren(...report.results.map(({ statement, result }) => outcome(statement, result)));
   if (report.note !== undefined) results.prepend(hint(report.note));
   if (report.failure !== undefined) results.prepend(problem(report.failure));
-  return report.results;
+  return report;
 }
 
 /**
@@ -200,7 +219,7 @@ async function showPlans(statements, options) {
   const found = isOpen ? [] : await send(withValues(explained, options), false, options);
   for (const statement of isOpen ? explained : []) found.push(await session.run(statement, options));
   results.replaceChildren(...found.map((result, at) => plan(statements[at], result)));
-  return found.map((result, at) => ({ statement: statements[at], result }));
+  return { results: found.map((result, at) => ({ statement: statements[at], result })) };
 }
 
 /**
@@ -277,7 +296,7 @@ async function send(statements, isTransaction, { level, signal }) {
   } catch (error) {
     if (error instanceof Failure && !error.isLost) throw error;
     let cause = signal?.aborted ? "Stopped waiting. A read is cancelled, but" : "The node is unreachable, and";
-    if (error instanceof Failure && error.status !== 0) cause = `${error.message.replace(/\.?$/, ".")} However,`;
+    if (error instanceof Failure && error.status !== 0) cause = `${sentence(error.message)} However,`;
     throw new Error(`${cause} a write may still be done: check before you run it again, at level strong.`);
   }
   const { results, error } = parse(body);

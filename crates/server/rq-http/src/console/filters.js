@@ -1,13 +1,17 @@
 // Filters on a table's rows: in the URL, as SQL, and as controls. A filter's value is always data, never SQL.
 
 import { button, make } from "./dom.js";
-import { literal, quoted } from "./statements.js";
+import { query } from "./query.js";
+import { isNumeral, literal, quoted } from "./statements.js";
 
 /** @typedef {{column: string, operator: string, value: string}} Filter */
 
 /** The operators that take no value. */
 const UNARY = ["is NULL", "is not NULL"];
 const OPERATORS = ["contains", "=", "≠", "<", "≤", ">", "≥", ...UNARY];
+
+/** Timeout for finding out whether a column holds only numbers. */
+const PROBING_TIME = "3s";
 
 /**
  * The URL fragment of a table with these filters.
@@ -36,6 +40,34 @@ export function parseFilters(parameters, columns) {
 }
 
 /**
+ * Says why a filter makes no sense, if one compares a column of numbers with a value that is not a number. The values
+ * decide that, because a view's column may have no type, and a DATE column may hold either numbers or text.
+ * @param {string} table
+ * @param {Filter[]} filters
+ */
+export async function objection(table, filters) {
+  for (const { column, operator, value } of filters) {
+    if (UNARY.includes(operator) || operator === "contains" || isNumberOrBlob(value)) continue;
+    const has = (/** @type {string} */ types) =>
+      `EXISTS (SELECT 1 FROM ${quoted(table)} WHERE typeof(${quoted(table)}.${quoted(column)}) IN (${types}))`;
+    const probe = `SELECT CASE WHEN ${has("'text'")} THEN 0 ELSE ${has("'integer', 'real'")} END`;
+    const [result] = await query([probe], `&db_timeout=${PROBING_TIME}`).catch(() => []);
+    if (result?.values?.[0][0] === 1) {
+      return `The column ${column} holds numbers, and "${value}" is not one. Remove the filter, and enter a number such as 2000 or 1.5.`;
+    }
+  }
+  return undefined;
+}
+
+/**
+ * Whether a filter's value is also the SQL literal of a number or a BLOB.
+ * @param {string} value
+ */
+function isNumberOrBlob(value) {
+  return isNumeral(value.trim()) || /^x'([0-9a-f]{2})*'$/i.test(value.trim());
+}
+
+/**
  * The WHERE clause for filters, or nothing.
  * @param {string} table
  * @param {Filter[]} filters
@@ -52,17 +84,21 @@ function condition(table, { column, operator, value }) {
   const name = `${quoted(table)}.${quoted(column)}`;
   if (UNARY.includes(operator)) return `${name} ${operator}`;
   if (operator === "contains") return `CAST(${name} AS TEXT) GLOB ${literal(containing(value))}`;
-  // A column without a type converts nothing, so a value that looks like a number or a BLOB is also tried as one.
-  const isTyped = /^(-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?|x'([0-9a-f]{2})*')$/i.test(value);
+
+  const sign = { "≠": "IS NOT", "≤": "<=", "≥": ">=" }[operator] ?? operator;
+  const text = literal(value);
+  if (!isNumberOrBlob(value)) {
+    // SQLite sorts all numbers before any text, which is not what a filter means.
+    const isOrder = operator !== "=" && operator !== "≠";
+    return `${name} ${sign} ${text}${isOrder ? ` AND typeof(${name}) = 'text'` : ""}`;
+  }
+
+  // A column without a type converts nothing, so the value is compared as text with text, and otherwise as a literal.
   // The unary plus keeps a numeric column, such as a DATE, from converting the value before it is compared with text.
-  const compared = (/** @type {string} */ sign) =>
-    isTyped
-      ? `iif(typeof(${name}) = 'text', +${name} ${sign} ${literal(value)}, ${name} ${sign} ${value})`
-      : `${name} ${sign} ${literal(value)}`;
+  const typed = value.trim();
+  const compared = `iif(typeof(${name}) = 'text', +${name} ${sign} ${text}, ${name} ${sign} ${typed})`;
   // The IN lets SQLite use an index.
-  if (operator === "=")
-    return isTyped ? `${name} IN (${literal(value)}, ${value}) AND ${compared("=")}` : compared("=");
-  return compared({ "≠": "IS NOT", "≤": "<=", "≥": ">=" }[operator] ?? operator);
+  return operator === "=" ? `${name} IN (${text}, ${typed}) AND ${compared}` : compared;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { byId } from "./dom.js";
+import { sentence } from "./format.js";
 import { rememberChoice } from "./memory.js";
 import { keywords } from "./statements.js";
 
@@ -81,7 +82,7 @@ export async function sendAfter(pragma, statements, send) {
 export function withAdvice(pragma, result) {
   const isCaused = /FOREIGN KEY constraint|foreign key mismatch|no such table: main\.|REFERENCES column/;
   if (!pragma?.includes("= ON") || !isCaused.test(result.error ?? "")) return result;
-  return { ...result, error: `${result.error}. To run this without foreign keys, ${SWITCH} off.` };
+  return { ...result, error: `${sentence(result.error ?? "")} To run this without foreign keys, ${SWITCH} off.` };
 }
 
 /**

@@ -10,6 +10,14 @@ export function plural(count, one, many = `${one}s`) {
   return `${count.toLocaleString()} ${count === 1 ? one : many}`;
 }
 
+/**
+ * A message as a sentence that another can follow. The messages of the node end without a full stop.
+ * @param {string} message
+ */
+export function sentence(message) {
+  return /[.?!]$/.test(message) ? message : `${message}.`;
+}
+
 const graphemes = new Intl.Segmenter();
 
 /**

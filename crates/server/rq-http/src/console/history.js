@@ -3,6 +3,7 @@
 import { call } from "./api.js";
 import { byId, hint, make, problem, records } from "./dom.js";
 import { characterStart, shortened } from "./format.js";
+import { currentUser } from "./user.js";
 import { asText, parse } from "./values.js";
 
 /** @import { Value } from "./values.js" */
@@ -63,6 +64,12 @@ export function show() {
  * @returns {Promise<{writes: Write[], more: boolean, warnings: string[]}>}
  */
 async function search(query) {
+  if (query.has("row") && !query.has("table")) {
+    throw new Error('A key identifies a row only within its table. Enter that table under "Changed table".');
+  }
+  if (query.has("row") && query.has("schema")) {
+    throw new Error('Migrations cannot be searched by a key. Clear "Key of a row" or "Only migrations".');
+  }
   return parse(await (await call(`db/history?${query}`)).text());
 }
 
@@ -114,7 +121,8 @@ function item(write) {
 /** @param {Write} write */
 async function details(write) {
   const ids = write.migration?.join(" ") ?? write.id;
-  let undo = make("p", {}, "To undo this write, run ", make("code", {}, `rqctl undo ${ids} --host ${hostArgument()}`));
+  const command = `rqctl undo ${ids} ${await connectionOptions()}`;
+  let undo = make("p", {}, "To undo this write, run ", make("code", {}, command));
   if (write.cannot_undo !== null) undo = make("p", {}, `Cannot be undone: ${write.cannot_undo}.`);
   if (write.undone_by !== null) undo = make("p", {}, `Undone by write ${write.undone_by}.`);
   try {
@@ -133,10 +141,19 @@ async function details(write) {
   }
 }
 
-/** The address of this page's node as a word of a shell, since the user's profile may name another cluster. */
-function hostArgument() {
+/** The options with which `rqctl` connects as this page does. The user's profile may name another cluster. */
+async function connectionOptions() {
   const url = location.origin + new URL("..", location.href).pathname.slice(0, -1);
-  return /^[\w:/.%-]+$/.test(url) ? url : `'${url.replaceAll("'", "%27")}'`;
+  const { name } = await currentUser();
+  return `--host ${shellWord(url)}${name === null ? "" : ` --user ${shellWord(name)}`}`;
+}
+
+/**
+ * Quotes a text for a POSIX shell, if it needs quotes.
+ * @param {string} text
+ */
+function shellWord(text) {
+  return /^[\w:/.%@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 /**

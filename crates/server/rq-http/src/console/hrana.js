@@ -51,7 +51,7 @@ function decode({ type, value, base64, text_base64 }) {
  * @returns {Result}
  */
 export function resultOf({ error, response }) {
-  if (error !== undefined) return { error: error.message };
+  if (error !== undefined) return { error: error.message, changes_kept: error.changes_kept };
   const { cols, rows, affected_row_count, query_duration_ms } = response.result;
   const time = query_duration_ms === undefined ? undefined : Number(asText(query_duration_ms)) / 1000;
   if (cols.length === 0) return { rows_affected: affected_row_count || undefined, time };

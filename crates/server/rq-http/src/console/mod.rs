@@ -1,6 +1,8 @@
 //! Serves the console: static files that use the API from a browser, with the permissions of whoever is logged in.
 
-use http::{Method, StatusCode};
+pub(crate) mod user;
+
+use http::{HeaderMap, Method, StatusCode, header::COOKIE};
 
 use crate::server::{error, respond::Reply, service::HttpCall};
 
@@ -55,6 +57,7 @@ const FILES: &[(&str, &str, &str)] = &[
     script!("structure.js"),
     script!("tables.js"),
     script!("transaction.js"),
+    script!("user.js"),
     script!("values.js"),
 ];
 
@@ -70,6 +73,23 @@ const HEADERS: &[(&str, &str)] = &[
     // With `no-referrer`, a browser may send `Origin: null`, and the node would refuse the write.
     ("referrer-policy", "same-origin"),
 ];
+
+/// Whether the console has sent a request.
+pub(crate) fn is_sender(headers: &HeaderMap) -> bool {
+    headers.contains_key("x-rq-console")
+}
+
+/// The headers that tell the console that its backup is ready. A page cannot observe a download, so
+/// it sets a cookie, and waits for the response to delete it.
+pub(crate) fn backup_ready_headers(request: &HeaderMap) -> &'static [(&'static str, &'static str)] {
+    let lines = request.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok());
+    let mut cookies = lines.flat_map(|line| line.split(';'));
+    if cookies.any(|cookie| cookie.trim() == "rq-backup=pending") {
+        &[("set-cookie", "rq-backup=; Path=/; Max-Age=0; SameSite=Strict")]
+    } else {
+        &[]
+    }
+}
 
 /// `/`: redirects to the console.
 pub(crate) fn root(call: &HttpCall<'_>) -> Reply {

@@ -3,7 +3,7 @@
 import { query } from "./query.js";
 import { significant, unquoted } from "./statements.js";
 
-/** Maximum number of equal tokens among which a syntax error is searched. */
+/** Maximum number of equal tokens, or of statements, among which an error is searched. */
 const CANDIDATES = 50;
 
 /**
@@ -38,13 +38,41 @@ export async function locate(statement, message) {
 }
 
 /**
+ * Finds the statement for which the node has refused a whole request, and the place in it. The node does that if a
+ * restricted user sends a statement that cannot be compiled.
+ * @param {string[]} statements
+ * @param {string} message
+ */
+export async function locateAmong(statements, message) {
+  for (const [index, statement] of statements.slice(0, CANDIDATES).entries()) {
+    const place = await locate(statement, message);
+    if (place !== undefined && (await compileError(statement)) === message) return { index, place };
+  }
+  return undefined;
+}
+
+/**
  * Compiles the statement up to each candidate, without running it. The first that has the syntax error is the cause.
  * @param {string} statement
  * @param {string} near
  * @param {{start: number, end: number}[]} places
  */
 async function firstFailing(statement, near, places) {
+  for (const place of places) {
+    if ((await compileError(statement.slice(0, place.end)))?.includes(`near "${near}"`)) return place;
+  }
+  return undefined;
+}
+
+/**
+ * Why a statement cannot be compiled, if it cannot. Each needs its own request, which may fail as a whole.
+ * @param {string} statement
+ * @returns {Promise<string | undefined>}
+ */
+function compileError(statement) {
   const prefix = significant(statement)[0].text.toLowerCase() === "explain" ? "" : "EXPLAIN ";
-  const results = await query(places.map(({ end }) => prefix + statement.slice(0, end))).catch(() => []);
-  return places.find((_, at) => results[at]?.error?.includes(`near "${near}"`));
+  return query([prefix + statement]).then(
+    ([{ error }]) => error,
+    (error) => error.message,
+  );
 }

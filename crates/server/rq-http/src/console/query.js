@@ -3,6 +3,7 @@
 import { call, Failure } from "./api.js";
 import { byId } from "./dom.js";
 import { review, sendAfter } from "./foreign-keys.js";
+import { sentence } from "./format.js";
 import { parse } from "./values.js";
 
 /** @import { Result, Value } from "./values.js" */
@@ -53,7 +54,9 @@ export async function write(statement) {
   const send = (/** @type {string[]} */ all) =>
     post("db/execute", all).catch((error) => {
       if (!(error instanceof Failure && error.isLost)) throw error;
-      throw new Error(`${error.message} The edit may have been made: check before you repeat it, at level strong.`);
+      throw new Error(
+        `${sentence(error.message)} The edit may have been made: check before you repeat it, at level strong.`,
+      );
     });
   const [{ rows_affected = 0, error }] = await sendAfter(pragma, [statement], send);
   if (error !== undefined) throw new Error(error);

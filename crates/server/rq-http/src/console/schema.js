@@ -1,6 +1,7 @@
 // Reads the schema: tables, their columns, foreign keys and indexes.
 
 import { query, rows } from "./query.js";
+import { folded } from "./statements.js";
 
 /**
  * @typedef {object} Table
@@ -43,6 +44,20 @@ export async function tables() {
     type: String(type),
     hasRowid: type !== "view" && wr === 0,
   }));
+}
+
+/**
+ * The names in a comma-separated list that are not those of tables. There are none if the user may not read the schema.
+ * @param {string} list
+ */
+export async function unknownTables(list) {
+  const names = list
+    .split(",")
+    .map((name) => name.trim())
+    .filter(Boolean);
+  if (names.length === 0) return [];
+  const known = await rows("SELECT lower(name) FROM sqlite_schema WHERE type = 'table'").catch(() => undefined);
+  return names.filter((name) => known?.values.every(([table]) => table !== folded(name)));
 }
 
 /**

@@ -5,9 +5,9 @@
 // the script's settings so far. Any other script runs in the session, statement by statement.
 
 import { lacksParent } from "./foreign-keys.js";
-import { plural } from "./format.js";
+import { plural, sentence } from "./format.js";
 import * as session from "./session.js";
-import { keywords } from "./statements.js";
+import { keywords, verb } from "./statements.js";
 
 /** @import { Batch, Review } from "./foreign-keys.js" */
 /** @import { Result } from "./values.js" */
@@ -17,6 +17,7 @@ import { keywords } from "./statements.js";
  * @typedef {object} Report
  * @property {{statement: string, result: Result}[]} results
  * @property {string} [failure] why the script stopped, and what became of its changes
+ * @property {unknown} [cause] the error of the request for the statements after `results`, if that failed as a whole
  * @property {string} [note]
  */
 
@@ -96,7 +97,7 @@ async function runBatches(script, review, isAtomic, send) {
       }
     } catch (error) {
       if (batch.first === 0) throw error;
-      return { results, note, failure: describeStop(script, batch.first + 1, error, results.length) };
+      return { results, note, cause: error, failure: describeStop(script, batch.first + 1, error, results.length) };
     }
     if (batch.reason && !isAtomic) note = `Some statements were run as one transaction, because ${batch.reason}.`;
     settings = settingsAfter(script, batch, review, settings);
@@ -104,8 +105,8 @@ async function runBatches(script, review, isAtomic, send) {
 
     const failed = found.findIndex(isFailure);
     if (failed === -1) continue;
-    if (script.length === 1 && !isAtomic) return { results };
-    let fate = batch.end - batch.first === 1 ? "" : "Its transaction was rolled back.";
+    if (script.length === 1 && !isAtomic) return { results, failure: partialCommit(found[failed]) || undefined };
+    let fate = batch.end - batch.first === 1 ? partialCommit(found[failed]) : "Its transaction was rolled back.";
     if (batch.reason) fate = `It was rolled back with all from statement ${batch.first + 1} on.`;
     if (isAtomic) fate = "Nothing was changed: the transaction was rolled back.";
     return { results, note, failure: describeFailure(script, batch.first + failed + 1, fate, batch.first) };
@@ -147,20 +148,38 @@ async function runInSession(statements, options) {
         if (transaction.state === "none" && !keywords(statement).startsWith("rollback")) committed = results.length;
         continue;
       }
-      let fate = transaction.state === "open" ? "The transaction is still open." : "";
-      if (wasOpen && transaction.state === "none" && !result.error.includes("outcome unknown")) {
-        fate = "The transaction was rolled back.";
-      }
+      const fate = wasOpen ? fateOfTransaction(result) : partialCommit(result);
       if (statements.length === 1) return { results, failure: fate || undefined };
       return { results, failure: describeFailure(statements, results.length, fate, committed) };
     }
     return { results };
   } catch (error) {
     if (results.length === 0) throw error;
-    return { results, failure: describeStop(statements, results.length + 1, error, committed) };
+    return { results, cause: error, failure: describeStop(statements, results.length + 1, error, committed) };
   } finally {
     if (transaction.state === "none") session.close();
   }
+}
+
+/**
+ * Says what became of the session's transaction when a statement failed in it.
+ * @param {Result} result
+ */
+function fateOfTransaction({ error = "", changes_kept }) {
+  const { state } = session.transaction;
+  if (state === "none") return error.includes("outcome unknown") ? "" : "The transaction was rolled back.";
+  if (state !== "open") return "";
+  return changes_kept
+    ? "The transaction is still open, and includes the changes that the statement made before its error."
+    : "The transaction is still open.";
+}
+
+/**
+ * Says that a statement outside of a transaction has committed changes although it failed, if it has.
+ * @param {Result} result
+ */
+function partialCommit({ changes_kept }) {
+  return changes_kept ? "The changes that the statement made before its error were committed." : "";
 }
 
 /**
@@ -173,7 +192,7 @@ async function runInSession(statements, options) {
 function describeFailure(script, position, fate, committed) {
   const total = script.length;
   const rest = position === total ? "" : `${plural(total - position, "statement was", "statements were")} not run.`;
-  const parts = [`Statement ${position} of ${total} failed.`, fate, rest, kept(committed)];
+  const parts = [`Statement ${position} of ${total} failed.`, fate, rest, kept(script.slice(0, committed))];
   return parts.filter(Boolean).join(" ");
 }
 
@@ -186,7 +205,7 @@ function describeFailure(script, position, fate, committed) {
  */
 function describeStop(script, position, error, committed) {
   const cause = error instanceof Error ? error.message : String(error);
-  return `Stopped at statement ${position} of ${script.length}. ${cause} ${kept(committed)}`;
+  return `Stopped at statement ${position} of ${script.length}. ${sentence(cause)} ${kept(script.slice(0, committed))}`.trim();
 }
 
 /**
@@ -230,10 +249,39 @@ function isFailure({ error }) {
 }
 
 /**
- * Says what became of the statements before a failure.
- * @param {number} length their number
+ * Says that the statements before a failure remain in effect, unless they cannot have committed anything.
+ * @param {string[]} statements
  */
-function kept(length) {
-  if (length === 0) return "";
+function kept(statements) {
+  const { length } = statements;
+  if (!mayHaveCommitted(statements)) return "";
   return `Changes committed by the first ${length === 1 ? "statement" : `${length} statements`} remain.`;
+}
+
+/**
+ * Whether statements that have succeeded may have committed a change.
+ * @param {string[]} statements
+ */
+function mayHaveCommitted(statements) {
+  let hasChanged = false;
+  /** @type {boolean | undefined} The value of `hasChanged` at BEGIN, while that transaction is open. */
+  let atBegin;
+  for (const statement of statements) {
+    const words = keywords(statement);
+    if (/^begin\b/.test(words)) {
+      atBegin = hasChanged;
+    } else if (/^rollback( transaction)?$/.test(words)) {
+      hasChanged = atBegin ?? hasChanged;
+      atBegin = undefined;
+    } else if (/^(commit|end|release)\b/.test(words)) {
+      // The transaction may be that of an earlier run.
+      hasChanged ||= atBegin === undefined;
+      if (!words.startsWith("release")) atBegin = undefined;
+    } else if (/^pragma\b/.test(words)) {
+      hasChanged ||= /\b(user_version|application_id) [=(]/.test(words);
+    } else {
+      hasChanged ||= !/^(select|values|explain|savepoint|rollback)$/.test(verb(statement));
+    }
+  }
+  return hasChanged;
 }

@@ -4,6 +4,7 @@
 
 import { call, Failure } from "./api.js";
 import { withAdvice } from "./foreign-keys.js";
+import { sentence } from "./format.js";
 import { execute, resultOf } from "./hrana.js";
 import { keywords } from "./statements.js";
 import { parse } from "./values.js";
@@ -125,7 +126,7 @@ function lose(error, mayCommit, signal) {
   close();
   const isRefused = error instanceof Failure && error.status >= 400 && error.status < 500;
   let cause = signal?.aborted ? "Stopped waiting." : "The node is unreachable.";
-  if (error instanceof Failure && error.status !== 0) cause = error.message.replace(/\.?$/, ".");
+  if (error instanceof Failure && error.status !== 0) cause = sentence(error.message);
   if (!wasOpen)
     return isRefused ? cause : `${cause} A write may still be done: check before you run it again, at level strong.`;
   transaction.state = "lost";

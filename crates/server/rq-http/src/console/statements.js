@@ -64,6 +64,28 @@ export function keywords(statement) {
 }
 
 /**
+ * The tokens of a statement that are outside of all parentheses.
+ * @param {ReturnType<typeof significant>} all
+ */
+export function outermost(all) {
+  let depth = 0;
+  return all.filter(({ text }) => {
+    depth += Number(text === "(") - Number(text === ")");
+    return depth === 0 && text !== ")";
+  });
+}
+
+/**
+ * The keyword that says what a statement does, in lower case. It follows any WITH clause.
+ * @param {string} statement
+ */
+export function verb(statement) {
+  const words = outermost(significant(statement)).map(({ text }) => text.toLowerCase());
+  const verbs = ["select", "values", "insert", "replace", "update", "delete"];
+  return (words[0] === "with" ? words.find((word) => verbs.includes(word)) : words[0]) ?? "";
+}
+
+/**
  * Splits a script into its statements, without the semicolons between them. A trigger ends with the `END` of its body.
  * @param {string} sql
  */
@@ -111,6 +133,22 @@ export function identifier(name) {
  */
 export function unquoted(name) {
   return name.replace(/["`[\]]/g, "");
+}
+
+/**
+ * A name as SQLite compares it: with its ASCII letters in lower case.
+ * @param {string} name
+ */
+export function folded(name) {
+  return name.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+}
+
+/**
+ * Whether a text is a decimal number as SQL writes it.
+ * @param {string} text
+ */
+export function isNumeral(text) {
+  return /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text);
 }
 
 /**

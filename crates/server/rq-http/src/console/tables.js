@@ -6,6 +6,7 @@ import { byId, hint, make, problem } from "./dom.js";
 import { tableLink } from "./filters.js";
 import { tables } from "./schema.js";
 import { quoted } from "./statements.js";
+import { covers, currentUser } from "./user.js";
 
 const list = byId("table-list", HTMLElement);
 const place = byId("table", HTMLElement);
@@ -18,7 +19,7 @@ let calls = 0;
 
 /**
  * Shows the list, and a table.
- * @param {string} path the URL-encoded name of the table; empty for the first
+ * @param {string} path the URL-encoded name of the table; empty for the first that the user may read
  * @param {URLSearchParams} parameters its filters
  */
 export async function show(path, parameters) {
@@ -31,12 +32,14 @@ export async function show(path, parameters) {
   // The node waits for a leader before it fails a read, and the tables appear if one is elected meanwhile.
   lacksLeader().then((lacks) => lacks && isWaiting && fill(place, problem(NO_LEADER)));
   try {
-    const all = (await tables()).map((table) => ({
+    const [found, user] = await Promise.all([tables(), currentUser()]);
+    const all = found.map((table) => ({
       ...table,
       label: make("span", {}, table.type === "view" ? "view" : ""),
     }));
     isWaiting = false;
-    const name = path === "" ? all[0]?.name : decodeURIComponent(path);
+    const first = all.find((table) => covers(user.select, table.name)) ?? all[0];
+    const name = path === "" ? first?.name : decodeURIComponent(path);
     const items = all.map((table) => {
       const ariaCurrent = table.name === name ? "page" : null;
       return make(
@@ -53,7 +56,7 @@ export async function show(path, parameters) {
       }
     });
     const known = all.find((table) => table.name === name);
-    if (known !== undefined) fill(place, ...(await browse(known, parameters)));
+    if (known !== undefined) fill(place, ...(await browse(known, parameters, user)));
     else if (name !== undefined) fill(place, problem(`There is no table ${name}.`));
     else
       fill(

@@ -10,6 +10,7 @@
  * The result of a statement.
  * @typedef {object} Result
  * @property {string} [error]
+ * @property {boolean} [changes_kept] whether the statement keeps what it changed before its error, as with OR FAIL
  * @property {string[]} [columns]
  * @property {string[]} [types]
  * @property {Value[][]} [values]

@@ -15,11 +15,14 @@ use rq_api::{
 use rq_node::{Backup, Compression, Content, CopyError, CopyForm, Error, Node, Sha256};
 
 use super::hold;
-use crate::server::{
-    error, outgoing,
-    respond::{Reply, ServedBy, StreamedBody, X_RQ_SHA256},
-    routes::{BINARY, SQL},
-    service::HttpCall,
+use crate::{
+    console,
+    server::{
+        error, outgoing,
+        respond::{Reply, ServedBy, StreamedBody, X_RQ_SHA256},
+        routes::{BINARY, SQL},
+        service::HttpCall,
+    },
 };
 
 /// Whether the request is for a dump of tables with their rowids, from the live database.
@@ -135,6 +138,7 @@ async fn send(
     let is_damaged = node.reports_damage();
     Reply {
         content_type: Some(content_type),
+        headers: console::backup_ready_headers(&call.head.headers),
         streamed: Some(StreamedBody {
             stream,
             index,

@@ -123,6 +123,7 @@ pub(crate) fn encoder(call: &HttpCall<'_>, kind: RequestKind) -> Results {
     Results::new(options, limits)
         .with_tagged_blobs(params.tagged_blobs)
         .with_tagged_text(params.tagged_text)
+        .with_kept_changes(crate::console::is_sender(&call.head.headers))
         .with_error_fields(call.error_fields())
         .within(Arc::clone(&call.service.response_memory))
 }

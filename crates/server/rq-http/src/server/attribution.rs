@@ -2,12 +2,15 @@
 
 use std::{fmt::Write as _, sync::Arc};
 
-use http::header::USER_AGENT;
+use http::{HeaderMap, header::USER_AGENT};
 use rq_history::Origin;
 use rq_node::ClientScope;
 use rq_security::{Access, AccessDecision, Permission};
 
-use crate::server::{authorize, routes::Endpoint, service::HttpCall};
+use crate::{
+    console,
+    server::{authorize, routes::Endpoint, service::HttpCall},
+};
 
 /// The length at which a name is cut that no credentials file limits.
 const NAME_BYTES_MAX: usize = 64;
@@ -55,18 +58,25 @@ pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScop
         }
         _ => String::new(),
     };
-    let agent = call.head.headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok());
     let origin = Origin {
         user,
         address: rq_node::client_address()
             .map(|address| address.ip().to_canonical().to_string())
             .unwrap_or_default(),
-        program: shortened(agent.unwrap_or_default()),
+        program: program(&call.head.headers),
         cancel_key: cancel_key(call),
         ..Origin::default()
     };
     let end_of_input = call.activity.map(|activity| Arc::clone(&activity.has_input_ended));
     ClientScope::on_connection(Some(origin), end_of_input)
+}
+
+/// The name of the program that has sent a request. The console cannot set its own `User-Agent`.
+fn program(headers: &HeaderMap) -> String {
+    if console::is_sender(headers) {
+        return "console".to_owned();
+    }
+    shortened(headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or_default())
 }
 
 /// The value of the header `X-Rq-Cancel-Key`, if it is a number.

@@ -224,6 +224,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         Endpoint::Root
         | Endpoint::ConsoleRoot
         | Endpoint::ConsoleReview
+        | Endpoint::ConsoleUser
         | Endpoint::Console
         | Endpoint::Query
         | Endpoint::Backup

@@ -29,7 +29,7 @@ pub(super) fn is_permitted(head: &Parts, allowed_origin: Option<&str>) -> bool {
     }
     // The console marks its requests, because a proxy may hide the browser's host. Only a page of
     // the same origin can send this header, because no preflight allows it.
-    if site.is_none() && header("x-rq-console").is_some() {
+    if site.is_none() && crate::console::is_sender(&head.headers) {
         return true;
     }
     // HTTP/2 has the host in the URI. A page cannot set `X-Forwarded-Host`, because no preflight

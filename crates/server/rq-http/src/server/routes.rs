@@ -20,6 +20,8 @@ pub(crate) enum Endpoint {
     Console,
     /// The console's review of a script for its foreign keys.
     ConsoleReview,
+    /// The name and the grants of the console's user.
+    ConsoleUser,
     /// Writes.
     Execute,
     /// `/db/chain`.
@@ -206,6 +208,7 @@ static ROUTES: [Route; 48] = {
         row("/", Exact, E::Root, &[], M::Any, None),
         row(paths::CONSOLE, Exact, E::ConsoleRoot, &[], M::Any, None),
         row("/console/foreign-keys", Exact, E::ConsoleReview, &[P::Query], M::Post, Some(JSON)),
+        row("/console/user", Exact, E::ConsoleUser, &[P::Ui], M::Get, Some(JSON)),
         row(paths::CONSOLE, Prefix, E::Console, &[P::Ui], M::GetHead, None),
         row(paths::EXECUTE, Prefix, E::Execute, &[P::Execute], M::Post, Some(JSON)),
         row(paths::CHAIN, Exact, E::Chain, &[P::Execute], M::Post, Some(JSON)),
@@ -434,7 +437,7 @@ mod tests {
     #[test]
     fn openapi_describes_every_public_route_with_its_methods_and_permissions() {
         use Endpoint as E;
-        let for_browsers = [E::Root, E::ConsoleRoot, E::Console, E::ConsoleReview];
+        let for_browsers = [E::Root, E::ConsoleRoot, E::Console, E::ConsoleReview, E::ConsoleUser];
         let internal = [E::MountCall, E::MountPages, E::Directory, E::Pprof];
         let text = include_str!("../handlers/openapi.json");
         let document: serde_json::Value = serde_json::from_str(text).unwrap();

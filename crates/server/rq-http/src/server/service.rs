@@ -445,6 +445,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Root => hrana::websocket_refusal(&call).unwrap_or_else(|| console::root(&call)),
         Endpoint::ConsoleRoot => console::console_root(&call),
         Endpoint::ConsoleReview => Box::pin(foreign_keys::review(&mut call)).await,
+        Endpoint::ConsoleUser => Box::pin(console::user::describe(&call)).await,
         Endpoint::Console => console::console(&call),
         Endpoint::Backup => Box::pin(backup::backup(&call)).await,
         Endpoint::Load => Box::pin(load::load(&mut call)).await,
