@@ -75,12 +75,12 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite {
             name: "deployments::proxy::haproxy",
             need: || need_proxy("haproxy"),
-            run: || proxy("haproxy"),
+            run: || proxy("haproxy", "api"),
         },
         Suite {
             name: "deployments::proxy::nginx",
             need: || need_proxy("nginx"),
-            run: || proxy("nginx"),
+            run: || proxy("nginx", "api"),
         },
         docker_suite!("single_container"),
         docker_suite!("volumes_that_root_owns"),
@@ -98,7 +98,7 @@ fn need_balancer() -> Result<(), String> {
     tool(Command::new("haproxy").arg("-v"))
 }
 
-fn need_proxy(program: &str) -> Result<(), String> {
+pub(crate) fn need_proxy(program: &str) -> Result<(), String> {
     tool(isolation::in_new_machine().arg("true"))?;
     tool(Command::new(program).arg("-v"))
 }
@@ -157,8 +157,9 @@ fn one_address(kind: &str) {
     run(isolation::in_new_machine().arg(script("one-address.sh")).arg(kind));
 }
 
-fn proxy(program: &str) {
-    run(isolation::in_new_machine().arg(script("proxy.sh")).arg(program));
+/// Runs the scenario `api` or `console` behind a proxy.
+pub(crate) fn proxy(program: &str, scenario: &str) {
+    run(isolation::in_new_machine().arg(script("proxy.sh")).args([program, scenario]));
 }
 
 fn covers_every_command() {

@@ -1,15 +1,22 @@
-// Starts Chromium, and opens the console in it.
+// Finds the browsers, starts Chromium, and opens the console in it.
 
+import { execFileSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 
-/** Chromium as Debian, Fedora or Google name it; `CHROMIUM` names another one. */
-function program() {
-  const names = ["chromium", "chromium-browser", "google-chrome"];
+/** The oldest Firefox that the manual supports. */
+const FIREFOX_VERSION_MIN = 135;
+
+/**
+ * Finds a browser on the `PATH`, unless an environment variable names it.
+ * @param {string} variable
+ * @param {string[]} names
+ */
+function program(variable, names) {
   const places = (process.env.PATH ?? "").split(delimiter).flatMap((place) => names.map((name) => join(place, name)));
-  return [process.env.CHROMIUM ?? "", ...places].find((place) => {
+  const found = [process.env[variable] ?? "", ...places].find((place) => {
     try {
       accessSync(place, constants.X_OK);
       return place !== "";
@@ -17,11 +24,13 @@ function program() {
       return false;
     }
   });
+  if (found === undefined) throw new Error(`${names[0]} was not found: install it, or name it in ${variable}`);
+  return found;
 }
 
-export function launch() {
-  const executablePath = program();
-  if (executablePath === undefined) throw new Error("no Chromium was found: install it, or name it in CHROMIUM");
+/** The path and the arguments of Chromium, as Debian, Fedora or Google name it. */
+export function chromiumCommand() {
+  const executablePath = program("CHROMIUM", ["chromium", "chromium-browser", "google-chrome"]);
   const args = [
     "--disable-gpu",
     "--disable-quic",
@@ -31,7 +40,21 @@ export function launch() {
     "--no-proxy-server",
     "--host-resolver-rules=MAP *.test 127.0.0.1",
   ];
-  return chromium.launch({ executablePath, args });
+  return { executablePath, args };
+}
+
+/** The path of the system's Firefox, which must be one that the manual supports. */
+export function firefoxPath() {
+  const path = program("FIREFOX", ["firefox-esr", "firefox"]);
+  const [version = "unknown"] = /\d[\d.]*/.exec(execFileSync(path, ["--version"], { encoding: "utf8" })) ?? [];
+  if (Number.parseInt(version, 10) >= FIREFOX_VERSION_MIN) return path;
+  throw new Error(
+    `the console needs Firefox ${FIREFOX_VERSION_MIN} or later, and the version of ${path} is ${version}`,
+  );
+}
+
+export function launch() {
+  return chromium.launch(chromiumCommand());
 }
 
 /**
@@ -51,7 +74,7 @@ function fromSource(route) {
  */
 export async function open(browser, console, options) {
   const context = await browser.newContext(options);
-  if (process.env.CONSOLE_SOURCE) await context.route(/\/console\/[^/]*$/, fromSource);
+  if (process.env.CONSOLE_SOURCE) await context.route(/\/console\/([\w-]+\.\w+)?(#.*)?$/, fromSource);
   const page = await context.newPage();
   /** @type {string[]} */
   const faults = [];
@@ -71,10 +94,11 @@ export async function open(browser, console, options) {
   return { page, faults };
 }
 
-// When run directly, this file checks that a browser starts.
+// When run directly, this file checks that Chromium starts or, with the argument `firefox`, that Firefox is installed.
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   try {
-    await (await launch()).close();
+    if (process.argv[2] === "firefox") firefoxPath();
+    else await (await launch()).close();
   } catch (error) {
     console.error(String(error).split("\n", 1)[0]);
     process.exitCode = 1;

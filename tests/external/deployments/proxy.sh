@@ -1,8 +1,9 @@
 #!/bin/bash
-# Uses a cluster through a configuration of man/proxies.md. The argument is haproxy or nginx.
+# Uses a cluster through a configuration of man/proxies.md. The arguments are haproxy or nginx, and api or console.
 # shellcheck source=common.sh
 source "$(dirname "$0")/common.sh"
 proxy=$1
+scenario=$2
 url=https://rq.example.com
 declare -A node_process
 
@@ -131,5 +132,16 @@ read_without_a_quorum() {
   fails_with 503 request /readyz
 }
 
-run_parts start_cluster start_proxy run_a_transaction check_origins stream_changes back_up_and_restore \
-  settle_an_abandoned_write lose_a_follower read_without_a_quorum
+# Each request of the browser may reach another node.
+use_the_console() {
+  CONSOLE=$url/console/ CONSOLE_USER=admin CONSOLE_PASSWORD=$(cat "$RQ_PASSWORD_FILE") \
+    node --test --test-reporter=spec "$repository/tests/external/console/smoke.js"
+}
+
+run_parts start_cluster start_proxy
+if [ "$scenario" = console ]; then
+  run_parts use_the_console
+else
+  run_parts run_a_transaction check_origins stream_changes back_up_and_restore settle_an_abandoned_write \
+    lose_a_follower read_without_a_quorum
+fi
