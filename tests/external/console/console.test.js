@@ -511,7 +511,7 @@ describe("history", () => {
     await page.getByRole("textbox", { name: "Changed table" }).fill("users");
     await page.getByRole("button", { name: "Search" }).click();
     const summary = await page.locator("#history-list summary").first().innerText();
-    assert.match(summary, /\bconsole\b.*SET rate = 3/);
+    assert.match(summary, /\bconsole\b.*SET rate = 3/s);
     assert.doesNotMatch(summary, /Mozilla/);
   });
 

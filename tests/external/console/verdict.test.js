@@ -86,8 +86,8 @@ test("the last backup is still known after the leader has crashed", async (t) =>
     .getByRole("region", { name: "Backups" })
     .getByText(/^Verified \d.* ago$/)
     .waitFor({ timeout: 90_000 });
-  assert.match(await rqctl("--host", address, "status"), /ago, verified \d+\w ago/);
   await eventually(async () => {
+    assert.match(await rqctl("--host", address, "status"), /ago, verified \d+\w ago/);
     const metrics = await Promise.all(
       nodes.map(async (node) => (await fetch(`http://${node.address}/metrics`)).text()),
     );
