@@ -29,15 +29,13 @@ export const PROTECTED = ["-archive", "archive", "-auto-backup", "backup.json"];
 /**
  * Starts the nodes n1 to n3, and waits until all are voters. n1 is the leader.
  * @param {string[]} [flags] of every node
+ * @param {string} [interval] between automatic backups
  */
-export async function startCluster(flags = PROTECTED) {
+export async function startCluster(flags = PROTECTED, interval = "2s") {
   const cwd = await mkdtemp(join(tmpdir(), "rq-console-"));
   await mkdir(join(cwd, "backups"));
   const sub = { dir: join(cwd, "backups"), name: "db.sqlite.gz" };
-  await writeFile(
-    join(cwd, "backup.json"),
-    JSON.stringify({ version: 1, type: "file", interval: "2s", verify: true, sub }),
-  );
+  await writeFile(join(cwd, "backup.json"), JSON.stringify({ version: 1, type: "file", interval, verify: true, sub }));
   /** @type {Awaited<ReturnType<typeof prepareNode>>[]} */
   const nodes = [];
   const end = async () => {

@@ -1,11 +1,12 @@
-// `npm run screenshots` takes the manual's screenshots, of a small shop on three nodes under load. With a directory as
-// its argument, it saves every view there instead: light, dark, and on a phone.
+// `npm run screenshots` takes the manual's screenshots, of a small shop on three nodes under a light load, which lasts
+// ten minutes to fill the charts. With a directory as its argument, it saves every view there after a short load instead:
+// light, dark, and on a phone.
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { launch, open } from "./browser.js";
 import { run } from "./fixture.js";
-import { makeLeader, post, startCluster } from "./nodes.js";
+import { makeLeader, PROTECTED, post, startCluster } from "./nodes.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -40,7 +41,7 @@ async function load(address, seconds) {
       `INSERT INTO orders (customer, product, note) VALUES (${1 + (step % 4)}, 2, hex(zeroblob(40)))`,
     ]);
     await post(address, "db/query", [`SELECT * FROM orders WHERE customer = ${1 + (step % 4)} LIMIT 10`]);
-    await sleep(30 + 25 * Math.sin(Date.now() / 2500));
+    await sleep(500 + 300 * Math.sin(Date.now() / 30_000));
   }
 }
 
@@ -50,7 +51,7 @@ async function load(address, seconds) {
  * @param {string} directory
  */
 async function saveAll(page, directory) {
-  for (const view of ["overview", "activity", "tables/orders", "sql", "cluster", "backup", "changes"]) {
+  for (const view of ["overview", "activity", "tables/orders", "sql", "cluster", "backup", "history", "changes"]) {
     await page.evaluate((hash) => location.assign(hash), `#${view}`);
     await sleep(1500);
     if (view === "sql") await run(page, SCRIPT);
@@ -68,19 +69,22 @@ async function saveAll(page, directory) {
 
 const [directory] = process.argv.slice(2);
 const browser = await launch();
-const { nodes, end } = await startCluster();
+const { nodes, end } = await startCluster(PROTECTED, directory === undefined ? "4m" : "10s");
 try {
   const [{ address }] = nodes;
   await post(address, "db/execute?transaction", SHOP);
-  await makeLeader(address, "n2");
+  const seconds = directory === undefined ? 300 : 15;
+  for (const leader of ["n2", "n1"]) {
+    await makeLeader(address, leader);
+    await load(address, seconds);
+  }
   const { page } = await open(browser, `http://${address}/console/`, { viewport: WIDE, locale: "en-US" });
-  await load(address, 10);
-  await makeLeader(address, "n1");
-  await load(address, 17);
+  await page.getByRole("figure", { name: "Size" }).waitFor();
   if (directory === undefined) {
     await page.screenshot({ path: join(MANUAL, "console-overview.png"), fullPage: true });
     await page.emulateMedia({ colorScheme: "dark" });
     await page.getByRole("link", { name: "SQL" }).click();
+    await page.locator("#schema").getByText("orders").waitFor();
     await run(page, SCRIPT);
     await page.screenshot({ path: join(MANUAL, "console-sql.png"), fullPage: true });
   } else {
