@@ -6,6 +6,7 @@ pub(crate) mod cdc;
 pub(crate) mod current_entry;
 pub(crate) mod damage;
 pub(crate) mod disk_usage;
+mod disk_wait;
 pub(crate) mod engine;
 pub(crate) mod health;
 pub(crate) mod history;

@@ -23,9 +23,7 @@ use crate::testing::simulator::watch;
 use crate::{
     Error,
     base::read_demand::ReadDemand,
-    state_machine::{
-        apply::disk_wait::DiskWait, current_entry::CurrentEntry, parking::fence::Fence,
-    },
+    state_machine::{current_entry::CurrentEntry, disk_wait::DiskWait, parking::fence::Fence},
 };
 
 /// Commits reported within this interval are treated as simultaneous.

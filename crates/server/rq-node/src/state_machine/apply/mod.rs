@@ -30,7 +30,6 @@ pub(crate) mod attempts;
 mod backlog;
 mod check_entries;
 pub(crate) mod commits;
-pub(crate) mod disk_wait;
 pub(crate) mod durability;
 mod full_disk;
 pub(crate) mod incoming_loads;
