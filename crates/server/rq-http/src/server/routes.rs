@@ -199,7 +199,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 48] = {
+static ROUTES: [Route; 49] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
