@@ -136,7 +136,12 @@ describe("the editor", () => {
   });
 
   test("says that a failed statement has kept its earlier rows, if it has", async () => {
-    await execute("CREATE TABLE orders (id UNIQUE ON CONFLICT FAIL)", "INSERT INTO orders VALUES (0)");
+    await execute(
+      "CREATE TABLE orders (id UNIQUE ON CONFLICT FAIL)",
+      "INSERT INTO orders VALUES (0)",
+      "CREATE TABLE audit (id)",
+      "CREATE TRIGGER logged AFTER INSERT ON orders BEGIN INSERT INTO audit VALUES (new.id); END",
+    );
     const { page } = await visit(`${address}#sql`);
     const committed = /made before its error were committed/;
     for (const [sql, said, count] of /** @type {const} */ ([

@@ -30,8 +30,8 @@ pub(super) struct StatementFailure {
     pub(super) steps_used: u64,
     pub(super) needs_rollback: bool,
     pub(super) disk_is_full: bool,
-    /// Whether rows were changed, and the changes may remain. (SQLite also counts changes by triggers that were rolled
-    /// back.)
+    /// Whether rows were changed, and the changes may remain. Before rules 12, this includes the changes of triggers
+    /// that were rolled back.
     pub(super) has_changed: bool,
     pub(super) origin: Origin,
 }

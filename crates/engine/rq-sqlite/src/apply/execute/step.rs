@@ -15,7 +15,7 @@ use crate::{
     },
     limits::meter::Meter,
     memory,
-    rules::PLAIN_SQL,
+    rules::{PLAIN_SQL, RULES_12},
     vfs::disk_full::{self, Allowance},
 };
 
@@ -210,7 +210,7 @@ impl Execution<'_> {
                 steps_used: observations.steps_used,
                 needs_rollback: observations.needs_rollback,
                 disk_is_full: disk_full::refused_writes() != refused_writes,
-                has_changed,
+                has_changed: has_changed && !(is_undone && self.session.rules() >= RULES_12),
                 origin,
             },
         };
