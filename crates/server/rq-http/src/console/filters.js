@@ -12,6 +12,8 @@ const OPERATORS = ["contains", "=", "≠", "<", "≤", ">", "≥", ...UNARY];
 
 /** Timeout for finding out whether a column holds only numbers. */
 const PROBING_TIME = "3s";
+/** How many rows decide whether a column holds numbers. */
+const PROBED_ROWS = 10_000;
 
 /**
  * The URL fragment of a table with these filters.
@@ -48,8 +50,9 @@ export function parseFilters(parameters, columns) {
 export async function objection(table, filters) {
   for (const { column, operator, value } of filters) {
     if (UNARY.includes(operator) || operator === "contains" || isNumberOrBlob(value)) continue;
-    const has = (/** @type {string} */ types) =>
-      `EXISTS (SELECT 1 FROM ${quoted(table)} WHERE typeof(${quoted(table)}.${quoted(column)}) IN (${types}))`;
+    // A scan of a large table would time out.
+    const sample = `SELECT ${quoted(table)}.${quoted(column)} AS value FROM ${quoted(table)} LIMIT ${PROBED_ROWS}`;
+    const has = (/** @type {string} */ types) => `EXISTS (SELECT 1 FROM (${sample}) WHERE typeof(value) IN (${types}))`;
     const probe = `SELECT CASE WHEN ${has("'text'")} THEN 0 ELSE ${has("'integer', 'real'")} END`;
     const [result] = await query([probe], `&db_timeout=${PROBING_TIME}`).catch(() => []);
     if (result?.values?.[0][0] === 1) {
