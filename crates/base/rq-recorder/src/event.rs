@@ -271,7 +271,7 @@ pub enum Task {
 }
 
 /// What a statement has done to an object of the schema.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SchemaAction {
     /// The object was created.

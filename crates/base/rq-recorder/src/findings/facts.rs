@@ -45,10 +45,10 @@ pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
     for (recording, timed) in events {
         let node = &recording.node;
         let is_repeated = match &timed.event {
-            Event::SchemaChange { index, proposed_ms, object_type, .. } => {
+            Event::SchemaChange { index, proposed_ms, action, object_type } => {
                 let entry = (index, proposed_ms);
                 *schema_witnesses.entry(entry).or_insert(node) != node
-                    || !schema_changes.insert((entry, object_type, &timed.names.object))
+                    || !schema_changes.insert((entry, action, object_type, &timed.names.object))
             }
             Event::Members(membership) => last_membership.replace(membership) == Some(membership),
             _ => false,

@@ -30,6 +30,20 @@ fn a_quiet_night_has_no_incident_and_loses_no_request_between_files() {
 }
 
 #[test]
+fn a_table_that_one_entry_replaces_does_not_look_lost() {
+    let mut node = Node::start("a", 0, "boot");
+    node.run(MINUTE);
+    for action in [crate::SchemaAction::Dropped, crate::SchemaAction::Created] {
+        let object_type = "table".to_owned();
+        node.emit(Event::SchemaChange { index: 7, proposed_ms: MINUTE, action, object_type });
+    }
+    node.run(MINUTE);
+
+    let texts: Vec<_> = report(&[&node]).events.into_iter().map(|line| line.text).collect();
+    assert_eq!(texts[texts.len() - 2..], ["entry 7 dropped a table", "entry 7 created a table"]);
+}
+
+#[test]
 fn a_schema_change_is_named_only_if_it_concerns_the_statement_and_its_steps_rose() {
     for (table, steps, is_named) in
         [("orders", 5000, true), ("customer_notes", 5000, false), ("orders", 500, false)]
