@@ -65,6 +65,9 @@ pub struct ChecksumTest {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct BackupDetails {
+    /// The log index, in digits, of the last change for which this process needs no further backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_index: Option<String>,
     /// Whether the store has accepted this process.
     pub access_verified: Option<bool>,
     /// Why the check of the store fails.

@@ -378,10 +378,20 @@ fn archive(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
     findings
 }
 
+/// Whether the last automatic backup that a member knows has all of its changes.
+fn has_current_backup(state: &MemberStatus) -> bool {
+    let backups = state.details.auto_backups.as_ref();
+    let covered = backups.and_then(|backups| backups.last_index.as_ref()?.parse::<u64>().ok());
+    covered.zip(state.details.last_change_index()).is_some_and(|(covered, last)| covered >= last)
+}
+
 fn automatic_backups(reports: &Reports<'_>, limit: AgeLimit) -> Problem {
     // An unchanged database is not backed up again.
     let changed = reports.latest(|it| it.details.store.as_ref()?.fsm_update_time);
-    let is_stale = |at| limit.is_exceeded(at) && changed.is_none_or(|changed| changed > at);
+    // An election applies an entry too, but changes nothing.
+    let is_current = reports.0.iter().any(|(_, state)| has_current_backup(state));
+    let is_stale =
+        |at| limit.is_exceeded(at) && !is_current && changed.is_none_or(|changed| changed > at);
     let made = reports.0.iter().filter_map(|(_, state)| state.backup_at).max();
     let verified = reports.0.iter().filter_map(|(_, state)| state.verified_at).max();
     match (made, verified) {

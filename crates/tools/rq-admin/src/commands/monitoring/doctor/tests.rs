@@ -151,6 +151,9 @@ fn backups_must_be_recent_and_verified() {
     ] {
         assert_only(&review(3, 3, &changes), expected);
     }
+    // Only an election has followed the backup.
+    let indexes = [("auto_backups.last_index", json!("7")), ("store.last_change_index", json!(7))];
+    assert_eq!(review(3, 3, &[&[backups(-60, Some(-60))], &indexes[..]].concat()), [""; 0]);
     // The database has not changed since.
     assert_eq!(review(3, 3, &[no_archive(), backups(-40, Some(-40))]), [""; 0]);
 }
