@@ -95,6 +95,9 @@ fn flag_hint(error: &Error) -> &'static str {
     match error {
         Error::Unauthorized { user: None, .. } => " (use --user)",
         Error::Unreachable(misses) if misses.iter().any(Miss::is_untrusted) => " (use --ca)",
+        Error::Refused { status: 400, message, .. } if message.contains("to an HTTPS server") => {
+            " (put https:// before the host, or use the cluster's --profile)"
+        }
         _ => "",
     }
 }
