@@ -8,6 +8,9 @@ use rq_sql::{
     token::{Token, TokenKind, tokens},
 };
 
+/// The only setting that ends with a transaction.
+pub(crate) const DEFERRAL: &str = "defer_foreign_keys";
+
 /// What a statement does to the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StatementEffect {

@@ -18,12 +18,9 @@ use crate::{
     server::Server,
     session::Transaction,
     shell::Shell,
-    sql::{self, StatementEffect},
+    sql::{self, DEFERRAL, StatementEffect},
     transaction::{ALREADY_OPEN, NOT_OPEN},
 };
-
-/// The only setting that ends with a transaction.
-pub(crate) const DEFERRAL: &str = "defer_foreign_keys";
 
 impl Shell {
     /// Runs a statement, or queues it until COMMIT.

@@ -20,8 +20,7 @@ use crate::{
     options::Timer,
     script::{Item, ItemKind},
     shell::Shell,
-    sql,
-    statement::DEFERRAL,
+    sql::{self, DEFERRAL},
     summary::Execution,
 };
 
