@@ -160,10 +160,11 @@ fn replay(setup: &str, statements: &[Vec<Value>]) -> (u64, u64) {
     database.progress_handler(STEPS_PER_CALL.into(), Some(count)).unwrap();
 
     for parts in statements {
-        // The only number among the parameters is the version of the node's schema.
-        let parameters = parts[1..].iter().map(|value| match value.as_str() {
-            Some(keys) => types::Value::Text(keys.to_owned()),
-            None => types::Value::Integer(version),
+        // The second parameter is the version of the node's schema. The bounds of a range may follow.
+        let parameters = parts.iter().enumerate().skip(1).map(|(number, value)| match number {
+            1 => types::Value::Text(value.as_str().unwrap().to_owned()),
+            2 => types::Value::Integer(version),
+            _ => types::Value::Integer(value.as_i64().unwrap()),
         });
         let mut statement = database.prepare(parts[0].as_str().unwrap()).unwrap();
         let mut results = statement.query(params_from_iter(parameters)).unwrap();
