@@ -56,7 +56,8 @@ fn a_script_ends_if_writes_that_share_a_request_are_cancelled() {
             cancel(&node, &index);
             assert!(running.contains("INSERT INTO big"), "{running}");
         });
-        desk.expect("rqsh --keep-going -f s.sql", 3, "the statements on lines 1 to 3: not done");
+        let output = desk.expect("rqsh --keep-going -f s.sql", 3, "not done: a user cancelled");
+        assert!(output.contains("the statements on lines 1 to 3"), "{output}");
     });
     assert_eq!(node.value("SELECT count(*) FROM small"), 0);
     assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 2);

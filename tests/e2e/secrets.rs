@@ -156,6 +156,12 @@ fn a_password_is_sent_only_after_the_host_has_accepted_plain_http() {
         assert!(!seen.is_empty() && !seen.contains("authorization"), "{seen}");
     }
 
+    // Without a password, the request is sent, and the response shows the mistake.
+    let (port, _requests) =
+        server("HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.");
+    let (_, output) = desk.run(&format!("rqctl status --host 127.0.0.1:{port}"));
+    assert!(output.contains("put https:// before the host"), "{output}");
+
     // A node without TLS works as before.
     let users = r#"[{"username": "bob", "password": "secret", "perms": ["all"]},
         {"username": "*", "perms": ["ready"]}]"#;
