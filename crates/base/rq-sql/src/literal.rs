@@ -73,16 +73,21 @@ fn write_real(real: f64, out: &mut impl Write) -> io::Result<()> {
     }
     let scientific = format!("{real:.16e}");
     let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
-    match exponent.parse() {
-        // Write at least one digit after the decimal point, or the value would be read as an integer.
-        Ok(exponent @ -5..=15) => {
-            let places = usize::try_from(16 - exponent).unwrap_or_default();
-            let text = format!("{real:.places$}");
-            let text = text.trim_end_matches('0');
-            write!(out, "{text}{}", if text.ends_with('.') { "0" } else { "" })
-        }
-        _ => write!(out, "{}e{exponent}", digits.trim_end_matches('0').trim_end_matches('.')),
+    let digits = digits.trim_end_matches('0');
+    let Ok(exponent @ -5..=15_i8) = exponent.parse() else {
+        return write!(out, "{}e{exponent}", digits.trim_end_matches('.'));
+    };
+
+    // Moving the decimal point is much faster than computing the digits again.
+    let (sign, digits) = digits.split_at(usize::from(real.is_sign_negative()));
+    let (first, others) = digits.split_once('.').unwrap_or((digits, ""));
+    let shift = usize::from(exponent.unsigned_abs());
+    if exponent < 0 {
+        return write!(out, "{sign}0.{first:0>shift$}{others}");
     }
+    // Write at least one digit after the decimal point, or the value would be read as an integer.
+    let (whole, places) = others.split_at(shift.min(others.len()));
+    write!(out, "{sign}{first}{whole:0<shift$}.{places:0<1}")
 }
 
 /// Writes a text value. An SQL string cannot contain a NUL or invalid UTF-8. It can contain a carriage return, but the
@@ -154,6 +159,9 @@ mod tests {
             (ValueRef::Real(0.1), "0.10000000000000001"),
             (ValueRef::Real(-12.25), "-12.25"),
             (ValueRef::Real(5.0), "5.0"),
+            (ValueRef::Real(1200.0), "1200.0"),
+            (ValueRef::Real(-0.003_906_25), "-0.00390625"),
+            (ValueRef::Real(1e-5), "0.000010000000000000001"),
             (ValueRef::Real(-0.0), "-0.0"),
             (ValueRef::Real(9_007_199_254_740_993.0), "9007199254740992.0"),
             (ValueRef::Real(1e16), "1e16"),
