@@ -7,6 +7,7 @@ use std::borrow::Cow;
 pub use crate::frozen::classify::{Kind, Target, begins_with, first_keyword, kind, mentions};
 use crate::{
     frozen::classify::Reader,
+    split::statements,
     token::{Token, TokenKind, tokens},
 };
 
@@ -41,6 +42,12 @@ pub fn refusal(sql: &str) -> Option<Refusal> {
     if !may_be_refused(sql) {
         return None;
     }
+    // Splitting is much faster than reading all tokens, and a dump consists mostly of inserts.
+    let texts = statements(sql).map(|segment| segment.text);
+    texts.filter(|text| !begins_with(text, &["insert"])).find_map(refusal_by_tokens)
+}
+
+fn refusal_by_tokens(sql: &str) -> Option<Refusal> {
     let mut reader = Reader::new(sql);
     while reader.peek().is_some() {
         if reader.take_word("explain") && reader.take_word("query") {

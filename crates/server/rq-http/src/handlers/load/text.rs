@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use rq_node::{ScriptError, TimedOutcome};
 use rq_sql::{
     Outcome, Statement,
-    classify::{Kind, kind},
+    classify::{Kind, kind, mentions},
     export::{
         RECOVER_PREAMBLE, created_table, creates_internal_table, deletes_counters, has_keyword,
         inserted_table, inserts_unused_statistics, name_after, storage_setting,
@@ -33,6 +33,9 @@ const HEAD_BYTES: usize = 512;
 
 /// Takes a VACUUM off the end of a script, where scripts usually have it. True if there was one.
 pub(super) fn take_vacuum(text: &mut String) -> bool {
+    if !mentions(text, "vacuum") {
+        return false;
+    }
     let last = statements(text).filter(|span| !span.is_empty).last();
     let vacuum =
         last.filter(|span| matches!(kind(span.text), Kind::Vacuum { schema: None, into: false }));
@@ -40,20 +43,26 @@ pub(super) fn take_vacuum(text: &mut String) -> bool {
     start.inspect(|start| text.truncate(*start)).is_some()
 }
 
-/// Whether a script creates tables, but deletes the counters of `AUTOINCREMENT` before it has any.
-fn deletes_counters_early(text: &str) -> bool {
-    let mut has_deleted = false;
-    let mut has_table = false;
-    for span in statements(text) {
-        has_deleted |= deletes_counters(span.text);
-        if created_table(span.text).is_some() {
-            has_table = true;
-            if !has_deleted && has_keyword(span.text, "AUTOINCREMENT") {
-                return false;
-            }
+/// Finds out whether a script creates tables, but deletes the counters of `AUTOINCREMENT` before it has any.
+#[derive(Default)]
+struct CounterUse {
+    has_table: bool,
+    has_counters: bool,
+    has_deleted_early: bool,
+}
+
+impl CounterUse {
+    fn add(&mut self, sql: &str) {
+        self.has_deleted_early |= !self.has_counters && deletes_counters(sql);
+        if created_table(sql).is_some() {
+            self.has_table = true;
+            self.has_counters |= has_keyword(sql, "AUTOINCREMENT");
         }
     }
-    has_deleted && has_table
+
+    fn deletes_missing_counters(&self) -> bool {
+        self.has_deleted_early && self.has_table
+    }
 }
 
 /// Turns a script into one transaction, by replacing its own BEGIN and COMMIT and its storage settings. All statements
@@ -67,7 +76,8 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
     }
     let mut whole = String::with_capacity(text.len());
     let mut is_open = false;
-    let mut needs_copy = deletes_counters_early(text);
+    let mut needs_copy = false;
+    let mut counters = CounterUse::default();
     let mut last = Kind::Empty;
     let (mut savepoints, mut virtual_tables) = (Vec::new(), HashSet::new());
     let (mut defers, mut has_unchecked_keys) = (false, false);
@@ -79,6 +89,7 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         let sets = |pragma: &str| matches!(&kind, Kind::Pragma { name, has_argument: true, .. } if name.eq_ignore_ascii_case(pragma));
         let is_in_transaction = is_open || !savepoints.is_empty();
         has_unchecked_keys |= defers && !is_in_transaction;
+        counters.add(span.text);
         needs_copy |= names_shadow_table(span.text, &mut virtual_tables);
         needs_copy |= creates_internal_table(span.text) || inserts_unused_statistics(span.text);
         let is_blank = match kind {
@@ -123,6 +134,7 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         }
     }
 
+    needs_copy |= counters.deletes_missing_counters();
     match last {
         Kind::Rollback => Err(
             "the script ends with ROLLBACK, so it would have no effect: sqlite3 ends a dump that way if the database is corrupt",
