@@ -192,3 +192,15 @@ fn a_batch_names_a_range_of_rows_if_most_of_them_match() {
     desk.ok("rqctl undo --yes --like $(rqctl history --limit 1 -o name)");
     assert_eq!(node.value("SELECT max(n) FROM t"), 0);
 }
+
+#[test]
+fn the_history_follows_a_schema_that_changes_between_inserts() {
+    let (node, desk) = start(&[], "CREATE TABLE t (id INTEGER PRIMARY KEY)");
+    let script = "BEGIN; SAVEPOINT s; ALTER TABLE t ADD COLUMN a; INSERT INTO t VALUES (1, 'a'); ROLLBACK TO s;
+        INSERT INTO t VALUES (2); ALTER TABLE t ADD COLUMN later; INSERT INTO t VALUES (3, 'three'); COMMIT";
+    node.execute(&json!([script]).to_string());
+
+    let shown = desk.ok("rqctl history show $(rqctl history --limit 1 -o name) -o json");
+    let rows: String = shown.split_whitespace().collect();
+    assert!(rows.contains(r#"{"id":2}"#) && rows.contains(r#""later":"three""#), "{shown}");
+}

@@ -78,6 +78,8 @@ pub(crate) struct HistoryRecorder {
     sink: Option<Arc<dyn HistorySink>>,
     /// A cache by the name of the table.
     treatments: BTreeMap<CString, Treatment>,
+    /// See [`Self::expect_schema`].
+    schema_version: Option<u32>,
     finished: Vec<Write>,
     /// The size of the rows in `finished`.
     buffered_bytes: usize,
@@ -105,6 +107,15 @@ impl HistoryRecorder {
 
     pub(crate) fn forget_schema(&mut self) {
         self.treatments.clear();
+        self.schema_version = None;
+    }
+
+    /// Forgets the schema, unless the last call has named the same version.
+    pub(crate) fn expect_schema(&mut self, version: Option<u32>) {
+        if version.is_none() || version != self.schema_version {
+            self.treatments.clear();
+        }
+        self.schema_version = version;
     }
 
     /// Says which columns the next statement assigns.

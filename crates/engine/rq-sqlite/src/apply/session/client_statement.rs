@@ -12,6 +12,7 @@ use crate::{
         budget::STEP_QUANTUM,
         column_names,
         facts::{Pragma, Schema, StatementFacts},
+        history::catalog::{Catalog, HeaderField},
         statements::{ClientStatement, CompileError},
     },
     connection::hooks,
@@ -127,7 +128,11 @@ impl WriterConnection {
         }
         let emptied = facts.deletes.as_deref().filter(|_| prepared.empties_table());
         if self.schema_is_stale {
-            self.changes.history().forget_schema();
+            // A dump has very many inserts after each change. Any change or rollback of the schema changes its
+            // version before the next statement, unless the schema is edited directly.
+            let version = Catalog::of(&self.connection).header(HeaderField::SchemaVersion);
+            let is_plain_write = facts.counts_rows() && !self.writes_schema;
+            self.changes.history().expect_schema(is_plain_write.then_some(version));
         }
         self.changes.begin_statement(&self.connection, emptied)?;
         self.changes.history().expect_assignments(facts.assignments.clone());
