@@ -22,7 +22,7 @@ use rq_terminal::{
 use tokio::time::{sleep, sleep_until};
 
 use super::{
-    key::Key,
+    key::{self, Key},
     leaves,
     plan::{self, Plan, SCHEMA_VERSION, within},
     position::{KeyRange, Position},
@@ -30,7 +30,7 @@ use super::{
 };
 use crate::cli::Batch;
 use crate::commands::paced::{
-    connection::{Connection, RequestError, integer},
+    connection::{Connection, RequestError, integer, unexpected_response},
     pace::{DEFAULT_LAG_MAX, FAILOVER_TIMEOUT, Retries},
 };
 
@@ -215,7 +215,10 @@ impl<'a> Job<'a> {
 
     /// Runs a query for keys. If the schema has changed, checks the statement again.
     async fn read_keys(&mut self, sql: &str) -> Result<Vec<Key>, RequestError> {
-        let [rows, version] = self.connection.read([sql, SCHEMA_VERSION], QUERY_TIMEOUT).await?;
+        // One list is much cheaper to send and to read than a row for each key.
+        let has_row_ids = self.queries.key.index.is_none();
+        let sql = if has_row_ids { key::list_row_ids(sql) } else { sql.to_owned() };
+        let [rows, version] = self.connection.read([&sql, SCHEMA_VERSION], QUERY_TIMEOUT).await?;
         if integer(&version)? != self.queries.schema_version {
             let queries = Box::pin(plan::analyze(
                 self.context,
@@ -234,6 +237,9 @@ impl<'a> Job<'a> {
                 return Err(failure.into());
             }
             self.queries = queries;
+        }
+        if has_row_ids {
+            return Ok(Key::from_row_ids(&rows).ok_or_else(unexpected_response)?);
         }
         Ok(plan::keys(rows)?)
     }

@@ -38,7 +38,21 @@ pub(super) fn decode(value: &str) -> String {
     )
 }
 
+/// The query that returns the row IDs of another query as one JSON array.
+pub(super) fn list_row_ids(query: &str) -> String {
+    format!("WITH batch_found (id) AS ({query}) SELECT json_group_array(id) FROM batch_found")
+}
+
 impl Key {
+    /// Converts the result of [`list_row_ids`] into ascending keys; `None` for any other result.
+    pub(super) fn from_row_ids(rows: &[Vec<Cell>]) -> Option<Vec<Self>> {
+        let Cell::Text(list) = rows.first()?.first()? else { return None };
+        let mut ids: Vec<i64> = serde_json::from_str(list).ok()?;
+        // SQLite does not promise an order within an aggregate.
+        ids.sort_unstable();
+        Some(ids.into_iter().map(|id| Self(vec![EncodedValue::Integer(id)])).collect())
+    }
+
     /// Converts a row of encoded values; `None` for any other row.
     pub(super) fn from_row(row: Vec<Cell>) -> Option<Self> {
         let values = row.into_iter().map(|cell| match cell {
