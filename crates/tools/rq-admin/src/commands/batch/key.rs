@@ -40,7 +40,9 @@ pub(super) fn decode(value: &str) -> String {
 
 /// The query that returns the row IDs of another query as one JSON array.
 pub(super) fn list_row_ids(query: &str) -> String {
-    format!("WITH batch_found (id) AS ({query}) SELECT json_group_array(id) FROM batch_found")
+    // The name is unusual, because it would hide a table of the same name from the query.
+    let name = "rq_batch_row_ids";
+    format!("WITH {name} (id) AS ({query}) SELECT json_group_array(id) FROM {name}")
 }
 
 impl Key {
