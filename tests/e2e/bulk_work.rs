@@ -204,3 +204,18 @@ fn the_history_follows_a_schema_that_changes_between_inserts() {
     let rows: String = shown.split_whitespace().collect();
     assert!(rows.contains(r#"{"id":2}"#) && rows.contains(r#""later":"three""#), "{shown}");
 }
+
+#[test]
+fn the_history_follows_a_schema_that_is_edited_directly_between_inserts() {
+    let (node, desk) = start(&[], "CREATE TABLE other (id INTEGER PRIMARY KEY)");
+    let script =
+        "BEGIN; CREATE TABLE t (id INTEGER PRIMARY KEY, early); INSERT INTO t VALUES (1, 'one');
+        PRAGMA writable_schema=ON;
+        UPDATE sqlite_schema SET sql = replace(sql, 'early', 'later') WHERE name = 't';
+        PRAGMA writable_schema=RESET; INSERT INTO t VALUES (2, 'two'); COMMIT";
+    node.execute(&json!([script]).to_string());
+
+    let shown = desk.ok("rqctl history show $(rqctl history --limit 1 -o name) -o json");
+    let rows: String = shown.split_whitespace().collect();
+    assert!(rows.contains(r#""later":"two""#), "{shown}");
+}

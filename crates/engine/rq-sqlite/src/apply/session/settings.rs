@@ -146,6 +146,7 @@ impl WriterConnection {
         // A direct edit of the schema or of its version is not an addition.
         self.parsed = None;
         self.statements.clear();
+        self.changes.history().forget_schema();
         self.connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, !on)?;
         self.connection.set_db_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, on)?;
         if writable == Writable::Reset {
