@@ -12,6 +12,9 @@ use crate::{Cause, Condition, Event, GapReason, Period, Recording, wording};
 /// What the old leader has recorded within this time of an election can explain it.
 const CAUSE_MS: i64 = 30_000;
 
+/// The same for a planned transfer. One that has failed must not excuse a later election.
+const PLANNED_CAUSE_MS: i64 = 10_000;
+
 /// An election, as all members together have seen it.
 struct Election<'a> {
     term: u64,
@@ -122,12 +125,13 @@ impl Election<'_> {
     fn recorded_cause(&self, member: &Recording, old_term: u64) -> Option<Cause> {
         // The member's own clock tells whether the attempt was recent, if that node saw the outcome.
         let seen_ms = self.seen_by(member).unwrap_or(self.time_ms);
-        let is_recent = |time_ms: i64| {
-            [self.time_ms, seen_ms].iter().any(|it| it.abs_diff(time_ms) <= CAUSE_MS.unsigned_abs())
+        let is_recent = |time_ms: i64, cause: Cause| {
+            let limit_ms = if cause.is_planned() { PLANNED_CAUSE_MS } else { CAUSE_MS };
+            [self.time_ms, seen_ms].iter().any(|it| it.abs_diff(time_ms) <= limit_ms.unsigned_abs())
         };
         member.events.iter().rev().find_map(|timed| match timed.event {
             Event::Succession { term, cause }
-                if term == old_term && !cause.is_symptom() && is_recent(timed.time_ms) =>
+                if term == old_term && !cause.is_symptom() && is_recent(timed.time_ms, cause) =>
             {
                 Some(cause)
             }

@@ -340,6 +340,14 @@ fn the_records_of_one_follower_tell_a_planned_transfer_from_a_forced_one() {
 }
 
 #[test]
+fn a_transfer_that_failed_does_not_excuse_a_later_election() {
+    let mut follower = Node::start("c", 0, "boot");
+    follower.run(HOUR).emit(Event::Succession { term: 7, cause: Cause::Requested });
+    follower.run(20_000).emit(elected(8, "b", "a"));
+    assert_eq!(report(&[follower.run(MINUTE)]).incidents.len(), 1);
+}
+
+#[test]
 fn the_run_of_a_release_without_records_is_no_shutdown_and_hides_no_abrupt_end() {
     let gaps = |has_stopped| {
         let mut node = Node::start("a", 0, "boot");
