@@ -194,6 +194,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-rows",
             "rq-sql",
             "rq-sqlite",
+            "rq-storage",
             "rq-terminal",
             "rq-text",
             "rq-undo",

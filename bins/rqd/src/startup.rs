@@ -125,7 +125,7 @@ pub(crate) fn run(invocation: &Invocation, mut config: Config) -> ExitCode {
 async fn serve(config: Config, mut signals: Signals) -> Result<(), String> {
     zone::check_at_start(&config)?;
     let supervisor = Supervisor::find();
-    let previous_start_ms = rq_node::last_start_ms(&config.data_directory);
+    let previous_start_ms = rq_node::unrecorded_start_ms(&config.data_directory);
     let backups = backups::read(&config)?;
     let changes = changes::read(&config)?;
     let restore = restore::read(&config)?;

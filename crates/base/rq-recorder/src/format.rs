@@ -69,8 +69,8 @@ pub struct Header {
     pub boot_id: Option<String>,
     /// The wall time at which the process started. It identifies the process.
     pub started_ms: i64,
-    /// The wall time at which the previous process opened the data directory, even if that process
-    /// has recorded nothing.
+    /// The wall time at which the previous process opened the data directory, if its release had no
+    /// recorder.
     pub previous_start_ms: Option<i64>,
     /// The sum of all steps of the wall clock since then.
     pub clock_steps_ms: i64,

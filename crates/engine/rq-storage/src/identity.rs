@@ -10,7 +10,7 @@
 //! | name | what |
 //! |---|---|
 //! | `node.json` | node ID, cluster ID, incarnation, format version |
-//! | `node.lock` | locked by the running process, holds its pid and the name of its machine |
+//! | `node.lock` | locked by the running process, holds its pid, the name of its machine and its release |
 //! | `db.sqlite` | the database, with `-wal` and `-shm`; not touched here |
 //! | `raft/` | the log and the incarnation |
 //! | `incoming/` | databases that are being loaded; not touched here |
@@ -359,9 +359,15 @@ fn create_directory(files: &dyn Files, directory: &Path) -> Result<bool, Error> 
     }
 }
 
-/// When a process of any release last opened a data directory, in milliseconds since 1970.
-pub fn last_start_ms(root: &Path) -> Option<i64> {
-    let written = fs::metadata(root.join("node.lock")).ok()?.modified().ok()?;
+/// When a release without a recorder opened a data directory, in milliseconds since 1970. `None` if
+/// the last process to open it was of a later release, even one whose start failed.
+pub fn unrecorded_start_ms(root: &Path) -> Option<i64> {
+    let path = root.join("node.lock");
+    // Those releases write only the pid and the host name. The file is empty after a full disk.
+    if fs::read_to_string(&path).ok()?.lines().count() != 2 {
+        return None;
+    }
+    let written = fs::metadata(path).ok()?.modified().ok()?;
     i64::try_from(written.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis()).ok()
 }
 
@@ -393,7 +399,7 @@ impl Lock {
             file.set_len(0)?;
             file.rewind()?;
             // The host name is needed because in containers every program may be process 1.
-            writeln!(file, "{}\n{}", std::process::id(), host_name())
+            writeln!(file, "{}\n{}\n{}", std::process::id(), host_name(), env!("CARGO_PKG_VERSION"))
         };
         match write(&mut file) {
             Ok(()) => {}

@@ -71,7 +71,8 @@ pub use crate::{
     error::{Error, ForeignData},
     files::{DirectoryEntry, File, Files, RealFiles, read_small, replace_small},
     identity::{
-        DIRECTORY_FORMAT, DataDirectory, Identity, IdentityProblem, NodeIdentity, last_start_ms,
+        DIRECTORY_FORMAT, DataDirectory, Identity, IdentityProblem, NodeIdentity,
+        unrecorded_start_ms,
     },
     inspect::{DirectoryView, UntouchedFiles, check_foreign_data},
     log::{

@@ -120,7 +120,7 @@ pub use rq_sqlite::{
     TimedOutcome, Zone, check_file, ends_with_request, extensions, missing_in_schema, run_script,
     sqlite_version, use_extensions,
 };
-pub use rq_storage::{Execution, LogOptions, check_foreign_data, last_start_ms};
+pub use rq_storage::{Execution, LogOptions, check_foreign_data, unrecorded_start_ms};
 pub use rq_transport as internode;
 pub use serving::admission::GateStatus;
 pub use serving::history::undo::UndoResponse;

@@ -125,7 +125,7 @@ impl Reader {
         }
     }
 
-    /// Says when a process last opened the data directory, so that one without records is noticed.
+    /// Says when a release without a recorder opened the data directory after the last record.
     pub fn set_last_start(&mut self, time_ms: Option<i64>) {
         self.last_start_ms = time_ms;
     }

@@ -50,6 +50,15 @@ fn a_stored_identity_survives_reopening() {
 }
 
 #[test]
+fn only_the_lock_of_a_release_without_a_recorder_dates_an_unrecorded_start() {
+    let root = started();
+    assert_eq!(unrecorded_start_ms(root.path()), None);
+
+    fs::write(root.path().join("node.lock"), "4711\ndb1\n").unwrap();
+    assert!(unrecorded_start_ms(root.path()).is_some());
+}
+
+#[test]
 fn a_byte_order_mark_before_the_identity_is_ignored() {
     let root = started();
     let path = root.path().join("node.json");

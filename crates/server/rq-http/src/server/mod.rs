@@ -235,7 +235,7 @@ impl Server {
     }
 
     /// Starts the recorder of the node in the slot, with files of at most `limit` bytes; 0 turns it off.
-    /// `previous_start_ms` is when the previous process opened the data directory.
+    /// `previous_start_ms` is when the previous process started, if its release had no recorder.
     pub fn start_recorder(
         &self,
         limit: u64,

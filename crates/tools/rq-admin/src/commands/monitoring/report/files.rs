@@ -8,7 +8,6 @@ use std::{
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use jiff::Timestamp;
 use rq_blob::codec::Compression;
 use rq_recorder::{
     MemberRecords, Reader,
@@ -81,10 +80,7 @@ fn read_directory(path: &Path, mut reader: Reader) -> io::Result<Vec<Reader>> {
         reader.read(&read(SAMPLES)?, &read(TEXTS)?);
     }
 
-    // A node of any release writes this file at each start.
-    let last_start = fs::metadata(path.join("node.lock")).and_then(|file| file.modified()).ok();
-    let last_start = last_start.and_then(|time| Timestamp::try_from(time).ok());
-    reader.set_last_start(last_start.map(Timestamp::as_millisecond));
+    reader.set_last_start(rq_storage::unrecorded_start_ms(path));
     Ok(vec![reader])
 }
 
