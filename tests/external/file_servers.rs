@@ -9,8 +9,10 @@ use std::{
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
+        mpsc,
     },
     thread,
+    time::Duration,
 };
 
 use rq_tests::{Authority, Node, Process, free_addresses, wait_until};
@@ -36,6 +38,11 @@ pub(crate) fn suites() -> Vec<Suite> {
             name: "file_servers::sftp::survives_faults",
             need: need_sftp,
             run: || survives_faults(&Server::sftp()),
+        },
+        Suite {
+            name: "file_servers::sftp::answers_challenges_during_an_upload",
+            need: need_sftp,
+            run: answers_challenges_during_an_upload,
         },
         Suite { name: "file_servers::sftp::never_prompts", need: need_sftp, run: never_prompts },
         Suite {
@@ -183,6 +190,11 @@ impl Server {
 
     /// Starts a relay that breaks the first connection to send 2 MB, and returns its address.
     fn breaking_relay(&self) -> String {
+        self.interrupting_relay(|| {})
+    }
+
+    /// Like [`Self::breaking_relay`], but first calls `before_break`, during which the connection stalls.
+    fn interrupting_relay(&self, before_break: impl Fn() + Clone + Send + 'static) -> String {
         let (listener, target) = (TcpListener::bind("127.0.0.1:0").unwrap(), self.address.clone());
         let address = listener.local_addr().unwrap().to_string();
         let has_broken = Arc::new(AtomicBool::new(false));
@@ -192,11 +204,14 @@ impl Server {
                 let (mut from, mut to, has_broken) =
                     (server.try_clone().unwrap(), client.try_clone().unwrap(), has_broken.clone());
                 thread::spawn(move || (io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both)));
+                let before_break = before_break.clone();
                 thread::spawn(move || {
                     let is_large = io::copy(&mut (&client).take(2_000_000), &mut &server)
                         .is_ok_and(|bytes| bytes == 2_000_000);
                     if is_large && has_broken.swap(true, Ordering::Relaxed) {
                         drop(io::copy(&mut &client, &mut &server));
+                    } else if is_large {
+                        before_break();
                     }
                     (client.shutdown(Shutdown::Both), server.shutdown(Shutdown::Both))
                 });
@@ -300,6 +315,25 @@ fn survives_faults(server: &Server) {
         "2000000",
     );
     server.expect("backup create @ --force --retries 2", &breaking("b/a.db"), 0, "retry 1 of 2");
+}
+
+/// An owner whose upload is stuck in its connection must not look as if it were gone.
+fn answers_challenges_during_an_upload() {
+    let server = Server::sftp();
+    let (stall_sender, stalls) = mpsc::channel();
+    let relay = server.interrupting_relay(move || {
+        stall_sender.send(()).unwrap();
+        thread::sleep(Duration::from_secs(60));
+    });
+    let owner = Node::builder()
+        .flags(["-archive", &server.url_through(&relay, "a")])
+        .errors_expected()
+        .start();
+    assert_eq!(owner.post("/db/execute?archived=1m", r#"["CREATE TABLE t (v)"]"#).status, 200);
+
+    owner.execute(r#"["INSERT INTO t VALUES (randomblob(6000000))"]"#);
+    stalls.recv_timeout(Duration::from_secs(60)).unwrap();
+    server.expect("archive release @ --yes", &server.url("a"), 11, "still runs on host");
 }
 
 /// The client's configuration would accept any host key, and there is a terminal on which `ssh` could ask.

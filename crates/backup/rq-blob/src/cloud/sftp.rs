@@ -31,7 +31,7 @@ use super::{
     bucket::Connector,
     file_server::{Address, FileServer, FileStore, Transfer, failure, in_time, not_found},
     settings::{StoreSettings, Variables},
-    ssh::SshClient,
+    ssh::{SshClient, Traffic},
 };
 use crate::{OpenError, Step};
 
@@ -40,10 +40,16 @@ use crate::{OpenError, Step};
 const BLOCK_BYTES: u32 = 20 << 10;
 /// The requests of a transfer that are in flight, so that latency does not limit its throughput.
 const BLOCKS_IN_FLIGHT: usize = 100;
+/// The largest transfer that shares the connection of other requests.
+const SMALL_FILE_BYTES: usize = 64 << 10;
 const FILE_MODE: u16 = 0o600;
 
+/// The connections to a server. Each is made when it is first needed.
 #[derive(Clone, Debug)]
-struct SftpServer(Arc<SshClient>);
+struct SftpServer {
+    requests: Arc<SshClient>,
+    large_files: Arc<SshClient>,
+}
 
 /// Returns the function that builds the client.
 pub(super) fn connector(
@@ -51,26 +57,38 @@ pub(super) fn connector(
     settings: &StoreSettings,
     _: &Variables,
 ) -> Result<(Connector, Option<String>), OpenError> {
-    let store =
-        FileStore::new(SftpServer(SshClient::shared(&Address::parse(authority)?, settings)));
+    let address = Address::parse(authority)?;
+    let store = FileStore::new(SftpServer {
+        requests: SshClient::shared(&address, settings, Traffic::Requests),
+        large_files: SshClient::shared(&address, settings, Traffic::LargeFiles),
+    });
     Ok((Arc::new(move |_, retries| Ok(Arc::new(store.with_retries(&retries)))), None))
 }
 
-impl SftpServer {
-    /// Runs an operation on the path of `key`. If the connection fails, the next operation makes a new one.
-    async fn run<T, Response: Future<Output = Result<T, SftpError>>>(
-        &self,
-        key: &Key,
-        operation: impl FnOnce(Arc<Sftp>, String) -> Response,
-    ) -> Result<T> {
-        let session = self.0.session().await?;
-        let result = operation(Arc::clone(&session), path_of(key)).await;
-        if !matches!(result, Ok(_) | Err(SftpError::SftpError(..))) {
-            self.0.disconnect(&session).await;
-        }
-        result.map_err(|error| explain(key, &error))
+/// Runs an operation on the path of `key`. If the connection fails, the next operation makes a new one.
+async fn run<T, Response: Future<Output = Result<T, SftpError>>>(
+    client: &SshClient,
+    key: &Key,
+    operation: impl FnOnce(Arc<Sftp>, String) -> Response,
+) -> Result<T> {
+    let session = client.session().await?;
+    let result = operation(Arc::clone(&session), path_of(key)).await;
+    if !matches!(result, Ok(_) | Err(SftpError::SftpError(..))) {
+        client.disconnect(&session).await;
     }
+    result.map_err(|error| explain(key, &error))
+}
 
+/// Opens a file for reading. The metadata is that of the open file, because the name may be replaced meanwhile.
+async fn open(client: &SshClient, key: &Key) -> Result<(MetaData, File)> {
+    let opening = run(client, key, |session, path| async move {
+        let mut file = session.open(path).await?;
+        Ok((file.metadata().await?, file))
+    });
+    opening.await
+}
+
+impl SftpServer {
     /// Reads a directory. Each response has its own timeout, so that a long listing needs no long one.
     async fn read_entries(&self, key: &Key, directory: Dir) -> Result<Vec<DirEntry>> {
         let mut stream = pin!(directory.read_dir());
@@ -85,22 +103,25 @@ impl SftpServer {
     }
 
     async fn metadata(&self, key: &Key) -> Result<MetaData> {
-        self.run(key, |session, path| async move { session.fs().metadata(path).await }).await
+        run(&self.requests, key, |session, path| async move { session.fs().metadata(path).await })
+            .await
     }
 }
 
 #[async_trait]
 impl FileServer for SftpServer {
     async fn read(&self, key: &Key, options: GetOptions) -> Result<GetResult> {
-        // The size is that of the open file, because the name may be replaced meanwhile.
-        let opening = self.run(key, |session, path| async move {
-            let mut file = session.open(path).await?;
-            Ok((file.metadata().await?, file))
-        });
         if options.head && self.is_directory(key).await? {
             return Err(not_found(key));
         }
-        let (metadata, file) = opening.await?;
+        let (mut metadata, mut file) = open(&self.requests, key).await?;
+        let size = metadata.len().unwrap_or(0);
+        let wanted = options.range.as_ref().and_then(|range| range.as_range(size).ok());
+        let bytes = wanted.map_or(size, |range| range.end - range.start);
+        if !options.head && bytes > SMALL_FILE_BYTES as u64 {
+            (metadata, file) = open(&self.large_files, key).await?;
+        }
+
         let meta = describe(key.clone(), metadata);
         let range = match options.range {
             _ if options.head => 0..0,
@@ -130,9 +151,11 @@ impl FileServer for SftpServer {
         &self,
         key: &Key,
         content: BoxStream<'static, Bytes>,
-        _: Option<usize>,
+        length: Option<usize>,
     ) -> Result<()> {
-        let writing = self.run(key, |session, path| async move {
+        let is_small = length.is_some_and(|length| length <= SMALL_FILE_BYTES);
+        let client = if is_small { &self.requests } else { &self.large_files };
+        let writing = run(client, key, |session, path| async move {
             let mut file = session.create(path).await?;
             // Some servers have no permissions.
             drop(file.set_permissions(FILE_MODE.into()).await);
@@ -146,11 +169,12 @@ impl FileServer for SftpServer {
     }
 
     async fn rename(&self, from: &Key, to: &Key) -> Result<()> {
-        let renamed = self
-            .run(to, |session, path| async move { session.fs().rename(path_of(from), path).await })
-            .await;
+        let renamed = run(&self.requests, to, |session, path| async move {
+            session.fs().rename(path_of(from), path).await
+        })
+        .await;
         if renamed.is_err()
-            && !self.0.session().await?.support_posix_rename()
+            && !self.requests.session().await?.support_posix_rename()
             && self.metadata(to).await.is_ok()
         {
             return Err(failure(
@@ -161,12 +185,18 @@ impl FileServer for SftpServer {
     }
 
     async fn remove(&self, key: &Key) -> Result<()> {
-        self.run(key, |session, path| async move { session.fs().remove_file(path).await }).await
+        run(
+            &self.requests,
+            key,
+            |session, path| async move { session.fs().remove_file(path).await },
+        )
+        .await
     }
 
     async fn list(&self, directory: &Key) -> Result<ListResult> {
-        let opening =
-            self.run(directory, |session, path| async move { session.fs().open_dir(path).await });
+        let opening = run(&self.requests, directory, |session, path| async move {
+            session.fs().open_dir(path).await
+        });
         let entries = match in_time(self, 0, opening).await {
             Err(Error::NotFound { .. }) => Vec::new(),
             opened => self.read_entries(directory, opened?).await?,
@@ -194,15 +224,17 @@ impl FileServer for SftpServer {
     }
 
     async fn create_directory(&self, key: &Key) -> Result<()> {
-        self.run(key, |session, path| async move { session.fs().create_dir(path).await }).await
+        run(&self.requests, key, |session, path| async move { session.fs().create_dir(path).await })
+            .await
     }
 
     async fn admit(&self, transfer: Transfer) -> Option<OwnedSemaphorePermit> {
-        Some(self.0.admit(transfer).await)
+        Some(self.requests.admit(transfer).await)
     }
 
     async fn disconnect(&self) {
-        self.0.close().await;
+        self.requests.close().await;
+        self.large_files.close().await;
     }
 }
 
@@ -292,7 +324,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_session_that_timed_out_is_not_reused() {
         let client = SshClient::stalled().await;
-        let store = FileStore::new(SftpServer(Arc::clone(&client)));
+        let store = FileStore::new(SftpServer {
+            requests: Arc::clone(&client),
+            large_files: Arc::clone(&client),
+        });
         let error = store.get(&Key::from("backup")).await.unwrap_err();
         assert!(error.to_string().contains("no response within"), "{error}");
         assert!(!client.is_connected().await);

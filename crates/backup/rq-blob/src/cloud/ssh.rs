@@ -1,6 +1,7 @@
 //! Runs the system's `ssh` for SFTP, so that the user's configuration, agent and known hosts apply.
 //!
-//! A process has one connection to each server. `ssh` never prompts, and never accepts an unknown host key.
+//! A process has one connection to each server for each kind of [`Traffic`]. `ssh` never prompts, and
+//! never accepts an unknown host key.
 
 use std::{
     collections::BTreeMap,
@@ -49,7 +50,18 @@ const MESSAGE_LINES: usize = 3;
 /// are separate, so that long transfers do not hold up the head of an archive.
 const OPEN_FILES_MAX: [usize; 3] = [8, 4, 2];
 
-static CLIENTS: Mutex<BTreeMap<Vec<String>, Arc<SshClient>>> = Mutex::new(BTreeMap::new());
+/// The arguments of `ssh`, and the use of the connection.
+type ClientKey = (Vec<String>, Traffic);
+
+static CLIENTS: Mutex<BTreeMap<ClientKey, Arc<SshClient>>> = Mutex::new(BTreeMap::new());
+
+/// What a connection is used for. A request waits behind all data that is in flight on its
+/// connection, and the owner of an archive must answer a challenge within seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Traffic {
+    Requests,
+    LargeFiles,
+}
 
 /// Checks that the keys and configuration files of all SFTP stores that this process has opened can be read. Opening a
 /// store does not read them.
@@ -58,7 +70,7 @@ static CLIENTS: Mutex<BTreeMap<Vec<String>, Arc<SshClient>>> = Mutex::new(BTreeM
 /// A message that names each unreadable file.
 pub fn check_ssh_files() -> Result<(), String> {
     let mut problems = Vec::new();
-    for arguments in lock(&CLIENTS).keys() {
+    for (arguments, _) in lock(&CLIENTS).keys().filter(|(_, it)| *it == Traffic::Requests) {
         for pair in arguments.windows(2).filter(|pair| pair[0] == "-F" || pair[0] == "-i") {
             let path = &pair[1];
             let is_interpreted_by_ssh = path == "none" || path.contains(['~', '%', '$']);
@@ -88,7 +100,11 @@ enum ConnectionState {
 
 impl SshClient {
     /// The client of this process for a server.
-    pub(super) fn shared(address: &Address, settings: &StoreSettings) -> Arc<Self> {
+    pub(super) fn shared(
+        address: &Address,
+        settings: &StoreSettings,
+        traffic: Traffic,
+    ) -> Arc<Self> {
         let port = address.port.map(|port| port.to_string());
         let flags = [
             ("-F", given(&settings.ssh_config)),
@@ -99,11 +115,11 @@ impl SshClient {
         let flags = flags.into_iter().filter_map(|(flag, value)| Some([flag, value?])).flatten();
         let host = address.host.trim_matches(['[', ']']);
         let arguments = flags.chain(["-s", "--", host, "sftp"]).map(str::to_owned).collect();
-        let new = |arguments: &Vec<String>| {
+        let new = |(arguments, _): &ClientKey| {
             let open_files = OPEN_FILES_MAX.map(|limit| Arc::new(Semaphore::new(limit)));
             Arc::new(Self { arguments: arguments.clone(), state: Default::default(), open_files })
         };
-        Arc::clone(lock(&CLIENTS).entry(arguments).or_insert_with_key(new))
+        Arc::clone(lock(&CLIENTS).entry((arguments, traffic)).or_insert_with_key(new))
     }
 
     /// The current session, or a new one if the connection has ended.
@@ -225,8 +241,11 @@ impl SshClient {
             command.arg("600").stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
         let responses = VERSION_PACKET.chain(child.stdout.take().unwrap());
         let session = Sftp::new(tokio::io::sink(), responses, SftpOptions::new()).await.unwrap();
-        let client =
-            Self::shared(&Address::parse("127.0.0.1:1").unwrap(), &StoreSettings::default());
+        let client = Self::shared(
+            &Address::parse("127.0.0.1:1").unwrap(),
+            &StoreSettings::default(),
+            Traffic::Requests,
+        );
         *client.state.lock().await = ConnectionState::Open(Box::new(child), Arc::new(session));
         client
     }
