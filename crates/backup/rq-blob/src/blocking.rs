@@ -43,7 +43,7 @@ pub trait BlockingStore: fmt::Display + Send + Sync {
     fn child(&self, name: &str) -> Result<Arc<dyn BlockingStore>, Error>;
 
     /// The same store for a file that another machine changes. [`Self::get`] and [`Self::swap`] fail
-    /// after `timeout`, and a network share is not read from its cache.
+    /// after `timeout` for each request that they may need, and a network share is not read from its cache.
     fn for_polling(&self, timeout: Duration) -> Arc<dyn BlockingStore>;
 
     /// See [`BlobStore::find_unknown_data`].
@@ -178,15 +178,24 @@ impl Drop for BlockingUpload {
     }
 }
 
+/// A store without conditional writes needs a read, an upload and a rename for one.
+const REQUESTS_PER_SWAP: u32 = 3;
+
 /// A store, and the timeout of [`BlockingStore::for_polling`].
 struct Blocking(BlobStore, Option<Duration>);
 
 impl Blocking {
-    /// Runs a request for a small blob, within the timeout if there is one.
-    fn poll<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        let Some(timeout) = self.1 else { return block_on(request) };
+    /// Runs an operation of so many requests for a small blob, within the timeout if there is one.
+    fn poll<T>(
+        &self,
+        requests: u32,
+        operation: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let Some(timeout) = self.1.map(|timeout| timeout * requests) else {
+            return block_on(operation);
+        };
         let began = Instant::now();
-        let result = block_on(async { tokio::time::timeout(timeout, request).await });
+        let result = block_on(async { tokio::time::timeout(timeout, operation).await });
 
         // A call on a local file cannot be cancelled, so its late result is discarded.
         result.ok().filter(|_| began.elapsed() < timeout).unwrap_or_else(|| {
@@ -263,7 +272,7 @@ impl BlockingStore for Blocking {
 
     fn get(&self, name: &str) -> Result<Option<Version>, Error> {
         let blob = self.0.blob(name)?;
-        self.poll(async {
+        self.poll(1, async {
             // NFS checks whether a name still refers to the same file only when its directory is opened.
             if let Some(directory) = self.1.and(blob.local_path()).and_then(Path::parent) {
                 drop(bounded(directory, |directory| fs::File::open(directory).map(drop)));
@@ -282,7 +291,7 @@ impl BlockingStore for Blocking {
         expected: Option<&Version>,
         content: Bytes,
     ) -> Result<Option<Version>, Error> {
-        self.poll(self.writable(name)?.swap(expected, content))
+        self.poll(REQUESTS_PER_SWAP, self.writable(name)?.swap(expected, content))
     }
 
     fn delete(&self, name: &str) -> Result<(), Error> {
