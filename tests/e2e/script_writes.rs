@@ -122,6 +122,24 @@ fn the_node_ends_a_long_chain_and_the_shell_sends_the_rest() {
 }
 
 #[test]
+fn a_chain_ends_after_large_deletions_so_that_their_changes_fit_into_the_stream() {
+    let (node, _desk) = start(&[]);
+    for (rows, bytes) in [(4, 8_000_000), (8000, 10)] {
+        let fill = format!(
+            "INSERT INTO u (rowid, id) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n \
+             WHERE i < {rows}) SELECT i, zeroblob({bytes}) FROM n"
+        );
+        node.execute(&json!(["DELETE FROM u", fill]).to_string());
+
+        let deletions: Vec<_> =
+            (0..4).map(|part| format!("DELETE FROM u WHERE rowid % 4 = {part}")).collect();
+        let results =
+            node.post("/db/chain", json!(deletions).to_string()).json()["results"].clone();
+        assert_eq!(results.as_array().unwrap().len(), 2, "{results}");
+    }
+}
+
+#[test]
 fn a_chain_repeats_its_settings_and_stops_at_the_first_error() {
     let mut cluster = Cluster::start(3);
     let node = cluster.node(cluster.a_follower());

@@ -14,10 +14,14 @@ use crate::{
     entry::{EntryRequest, Mode, RequestOutcome, Settings},
 };
 
-/// No write begins after this many steps, including those of compiling, or after this many writes. Both limits are
-/// part of the apply rules.
+/// No write begins after this many steps, including those of compiling, or after this many writes. These constants
+/// are part of the apply rules.
 const STEPS_MAX: u64 = 500_000;
 const WRITES_MAX: usize = 1024;
+
+/// Each changed row and each freed page counts as this many steps. Deleting takes few steps however
+/// large the rows are, and the change stream holds only so many bytes for one entry.
+const STEPS_PER_ROW_OR_PAGE: u64 = 128;
 
 /// The budget that replaces an unlimited one, because steps are counted only against a budget.
 const UNREACHABLE_STEPS: u64 = 1 << 52;
@@ -42,6 +46,8 @@ pub(crate) fn run(
     for (number, strings) in (0..WRITES_MAX).map_while(|number| chain.link(number)).enumerate() {
         let statements = strings.cloned().collect();
         let request = EntryRequest { mode: Mode::Execute, transaction: false, statements };
+        let (changes_before, pages_before) =
+            (session.connection().total_changes(), session.used_pages());
         let mut execution =
             Execution::new(session, plan, &request, number, settings, collector.as_deref_mut());
         let mut outcome = execution.run()?;
@@ -55,8 +61,15 @@ pub(crate) fn run(
             whole.further_writes = number;
         }
 
+        if !has_run || execution.has_failed() {
+            break;
+        }
+
         steps = steps.saturating_add(execution.steps_charged());
-        if !has_run || execution.has_failed() || steps >= STEPS_MAX {
+        let rows = session.connection().total_changes().saturating_sub(changes_before);
+        let freed_pages = pages_before.saturating_sub(session.used_pages());
+        steps = steps.saturating_add((rows + freed_pages) * STEPS_PER_ROW_OR_PAGE);
+        if steps >= STEPS_MAX {
             break;
         }
     }

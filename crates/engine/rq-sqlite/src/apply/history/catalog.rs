@@ -46,6 +46,7 @@ struct RawColumn {
 /// The fields of the database's header that the history reads.
 #[derive(Clone, Copy)]
 pub(crate) enum HeaderField {
+    FreePages = 0,
     SchemaVersion = 1,
     UserVersion = 6,
     ApplicationId = 8,

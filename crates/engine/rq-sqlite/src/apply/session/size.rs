@@ -1,7 +1,12 @@
 //! Measures the size of the database, and limits its growth during a request.
 
 use super::WriterConnection;
-use crate::{entry::Budget, error::SqliteError, file::raw::RawPages};
+use crate::{
+    apply::history::catalog::{Catalog, HeaderField},
+    entry::Budget,
+    error::SqliteError,
+    file::raw::RawPages,
+};
 
 impl WriterConnection {
     /// Sets the exact page limit for the client's statements in the request that is starting. Internal statements are
@@ -29,6 +34,12 @@ impl WriterConnection {
     fn page_count(&self) -> u64 {
         debug_assert!(self.is_in_transaction(), "the size is known only in a transaction");
         RawPages::of(&self.connection).count().into()
+    }
+
+    /// The number of pages that are not free, as the running transaction sees it.
+    pub(crate) fn used_pages(&self) -> u64 {
+        let free_pages = Catalog::of(&self.connection).header(HeaderField::FreePages);
+        self.page_count().saturating_sub(free_pages.into())
     }
 
     /// Whether the database has `auto_vacuum`, which `PRAGMA incremental_vacuum` needs.
