@@ -27,10 +27,8 @@ impl Connection {
         if self.server.is_none() {
             // rq names itself in every response, so this needs no permission and no leader.
             let response = self.wait(self.client().send(Request::get(paths::READYZ))).ok()?;
-            let name = response.headers().get("server");
-            let is_rq = name.is_some_and(|name| name.as_bytes().starts_with(b"rqd/"));
             self.release = response.release();
-            self.server = Some(if is_rq { Server::Rq } else { Server::Rqlite });
+            self.server = Some(if self.release.is_some() { Server::Rq } else { Server::Rqlite });
         }
         self.server
     }

@@ -123,7 +123,7 @@ impl Shell {
                 if exit == Exit::OutcomeUnknown || has_lost_entry(&message) =>
             {
                 // Any of the statements may be at fault, so the script can neither repeat nor skip them.
-                self.scripts.is_abandoned |= has_lost_entry(&message);
+                self.scripts.is_abandoned = true;
                 run.advance_to(end);
                 let last = &items[end - 1];
                 let end = last.line + last.text.matches('\n').count();
@@ -132,7 +132,9 @@ impl Shell {
             }
             Err(failure) => {
                 run.advance_past_failure(0);
-                if is_refusal(&failure) {
+                // A proxy that does not pass chains on responds unlike a node.
+                let may_be_blocked = strings.len() > 1 && failure.exit == Exit::Unreachable;
+                if is_refusal(&failure) || may_be_blocked {
                     return Some(WriteStep::RunAlone(first));
                 }
                 (first, Err(failure))

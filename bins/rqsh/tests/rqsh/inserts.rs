@@ -80,3 +80,36 @@ fn ctrl_c_ends_a_script_between_two_requests() {
     assert!(output.stderr.contains("interrupted"), "{output:?}");
     assert_eq!(sent(&server).iter().filter(|(path, _)| path == "POST /db/execute").count(), 1);
 }
+
+/// Runs three updates and a query behind a proxy that replaces the header `Server`. Returns the
+/// paths of the requests that follow the greeting.
+fn run_behind_proxy(chain_response: Vec<Step>) -> (RunOutput, Vec<String>) {
+    let server = Server::start(move |seen| match seen.line.split('?').next().unwrap() {
+        "GET /readyz" => {
+            http_response(&format!("200 OK\nServer: nginx\nX-Rq-Server: {CURRENT}"), "")
+        }
+        "POST /db/chain" => chain_response.clone(),
+        _ => play(seen),
+    });
+    let script = "UPDATE t SET v = v + 1 WHERE id = 1;\n".repeat(3) + "SELECT 'last';\n";
+    let output = run(&home(), &["--host", &server.address, "--keep-going"], &script);
+    let is_of_script = |body: &str| body.contains("v + 1") || body.contains("'last'");
+    let requests = sent(&server).into_iter().filter(|(_, body)| is_of_script(body));
+    (output, requests.map(|(path, _)| path).collect())
+}
+
+#[test]
+fn writes_are_sent_singly_if_a_proxy_does_not_pass_chains_on() {
+    let page = http_response("403 Forbidden\nContent-Type: text/html", "<html>Forbidden</html>");
+    let (output, paths) = run_behind_proxy(page);
+    assert_eq!(output.code, Some(0), "{output:?}");
+    assert_eq!(paths[0], "POST /db/chain");
+    assert_eq!(paths.iter().filter(|path| *path == "POST /db/execute").count(), 3, "{paths:?}");
+}
+
+#[test]
+fn a_script_does_not_continue_after_many_writes_with_an_unknown_outcome() {
+    let (output, paths) = run_behind_proxy(Vec::new());
+    assert!(output.stderr.contains("the statements on lines 1 to 3: "), "{output:?}");
+    assert_eq!(paths, ["POST /db/chain"]);
+}

@@ -2,6 +2,8 @@
 
 /// The version of the API that the server speaks.
 pub const VERSION: &str = "x-rqlite-version";
+/// Repeats the header `Server`, which many proxies replace.
+pub const SERVER: &str = "x-rq-server";
 /// The node that ran the request.
 pub const SERVED_BY: &str = "x-rqlite-served-by";
 /// The [code](crate::error::Code) of a failure, and whether the request had an effect.

@@ -54,9 +54,11 @@ impl Response {
         &self.headers
     }
 
-    /// The release of the node that responded; `None` for rqlite, and behind a proxy that hides it.
+    /// The release of the node that responded; `None` for rqlite. Releases before 0.13 name themselves
+    /// only in the header `Server`, which a proxy may replace.
     pub fn release(&self) -> Option<Release> {
-        Release::parse(self.headers().get(SERVER)?.to_str().ok()?.strip_prefix("rqd/")?)
+        let name = self.headers().get(headers::SERVER).or_else(|| self.headers().get(SERVER))?;
+        Release::parse(name.to_str().ok()?.strip_prefix("rqd/")?)
     }
 
     /// The warnings in the headers.

@@ -211,8 +211,9 @@ impl CommonHeaders {
     pub(crate) fn new(options: &Options) -> Result<Self, InvalidHeaderValue> {
         let mut always = HeaderMap::with_capacity(16);
         always.insert(X_RQLITE_VERSION, HeaderValue::from_str(&options.build.api_version)?);
-        let server = format!("rqd/{}", options.build.version);
-        always.insert(header::SERVER, HeaderValue::from_str(&server)?);
+        let server = HeaderValue::from_str(&format!("rqd/{}", options.build.version))?;
+        always.insert(header::SERVER, server.clone());
+        always.insert(rq_api::headers::SERVER, server);
         always.insert(
             header::ACCESS_CONTROL_ALLOW_METHODS,
             HeaderValue::from_static("OPTIONS, GET, POST, DELETE"),

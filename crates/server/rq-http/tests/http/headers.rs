@@ -14,6 +14,7 @@ fn every_response_has_version_and_cors_headers() {
         for (name, value) in [
             ("X-Rqlite-Version", Some("v10.2.7")),
             ("Server", Some("rqd/0.1.0")),
+            ("X-Rq-Server", Some("rqd/0.1.0")),
             ("Access-Control-Allow-Methods", Some("OPTIONS, GET, POST, DELETE")),
             ("Access-Control-Allow-Headers", Some("Content-Type")),
             ("Access-Control-Allow-Credentials", None),
