@@ -92,7 +92,8 @@ impl Election<'_> {
                 return after_shutdown();
             }
             let text = format!("{change}; cause unknown, because the records of {old} are missing");
-            let advice = format!("start {old}, or add its data directory with --dir");
+            let advice =
+                format!("if {old} is down, start it, or add its data directory with --dir");
             return Fact::trouble(line(text), Rank::UnexplainedElection, advice);
         };
 
