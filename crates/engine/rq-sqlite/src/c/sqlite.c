@@ -59,7 +59,8 @@ static int rq_refuse_missing_rowid(sqlite3_context *context){
   sqlite3 *db = sqlite3_context_db_handle(context);
   if( !db->rq_requires_insert || db->lastRowid!=0 || context->pVdbe==0 || context->pVdbe->readOnly ) return 0;
   sqlite3_result_error(context, "last_insert_rowid() would be 0, because it only sees the inserts of its own "
-    "request: send the insert and this statement in one request, or use RETURNING", -1);
+    "request: send the insert and this statement in one request (in a script, between BEGIN and COMMIT), "
+    "or use RETURNING", -1);
   return 1;
 }
 
