@@ -54,7 +54,8 @@ pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
             _ => false,
         };
         if !is_repeated {
-            facts.extend(of_event(recording, timed));
+            let is_schema_change = matches!(timed.event, Event::SchemaChange { .. });
+            facts.extend(of_event(recording, timed).map(|fact| Fact { is_schema_change, ..fact }));
         }
     }
     facts

@@ -17,6 +17,8 @@ use crate::{Period, Recording, StatementCost, wording};
 const JOIN_MS: i64 = 120_000;
 /// How many lines with the same text are shown before the others are counted.
 const REPEATS_SHOWN: usize = 3;
+/// How many consecutive changes of the schema are shown before the others are counted.
+const SCHEMA_CHANGES_SHOWN: usize = 10;
 /// How many slow statements and short waits are shown for one incident, and outside all incidents.
 const MINOR_FACTS_MAX: usize = 5;
 
@@ -89,6 +91,8 @@ struct Fact {
     minor_ms: Option<i64>,
     /// Whether every start of a process has such a fact. It explains no later trouble.
     is_startup: bool,
+    /// Whether the fact is a change of the schema, of which a migration has hundreds.
+    is_schema_change: bool,
 }
 
 struct Trouble {
@@ -101,7 +105,7 @@ struct Trouble {
 
 impl Fact {
     fn plain(line: Line) -> Self {
-        Self { line, trouble: None, minor_ms: None, is_startup: false }
+        Self { line, trouble: None, minor_ms: None, is_startup: false, is_schema_change: false }
     }
 
     fn startup(line: Line) -> Self {
@@ -175,9 +179,8 @@ fn incident(period: Period, mut facts: Vec<Fact>) -> Option<Incident> {
             summary = format!("{summary}, after {}", line.text);
             "see that change with rqctl history --schema".clone_into(&mut advice);
         }
-        if facts.iter().all(|fact| fact.line.text != line.text) {
-            facts.push(Fact::plain(line));
-        }
+        facts.retain(|fact| fact.line.text != line.text);
+        facts.push(Fact::plain(line));
     }
     let is_ongoing = troubles.iter().any(|trouble| trouble.is_ongoing);
     let timeline = lines(with_last_startups(facts));
@@ -220,7 +223,24 @@ fn lines(facts: Vec<Fact>) -> Vec<Line> {
     minor.sort_by_key(|fact| std::cmp::Reverse(fact.minor_ms));
     facts.extend(minor.into_iter().take(MINOR_FACTS_MAX));
     facts.sort_by_key(|fact| (fact.line.time_ms, fact.line.until_ms));
-    collapse_repeats(facts.into_iter().map(|fact| fact.line).collect())
+    let runs = facts.chunk_by(|one, next| one.is_schema_change && next.is_schema_change);
+    collapse_repeats(runs.flat_map(shorten_migration).collect())
+}
+
+/// Keeps the first few of consecutive schema changes, and counts the others.
+fn shorten_migration(changes: &[Fact]) -> Vec<Line> {
+    let (shown, others) = changes.split_at(changes.len().min(SCHEMA_CHANGES_SHOWN));
+    let mut lines: Vec<_> = shown.iter().map(|fact| fact.line.clone()).collect();
+    match others {
+        [] => {}
+        [only] => lines.push(only.line.clone()),
+        [first, .., last] => {
+            let text =
+                format!("{} more changes of the schema; see rqctl history --schema", others.len());
+            lines.push(Line::during(first.line.period().joined(last.line.period()), text));
+        }
+    }
+    lines
 }
 
 /// Keeps the first few lines with the same text, and replaces the others with one that counts them.

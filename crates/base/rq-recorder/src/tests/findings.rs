@@ -364,6 +364,17 @@ fn the_run_of_a_release_without_records_is_no_shutdown_and_hides_no_abrupt_end()
 }
 
 #[test]
+fn a_large_migration_does_not_bury_other_events() {
+    let mut node = Node::start("a", 0, "boot");
+    for number in 0..100 {
+        drop_index(node.run(SECOND), &format!("t{number}"));
+    }
+    let report = report(&[node.run(MINUTE)]);
+    let last = "90 more changes of the schema; see rqctl history --schema";
+    assert_eq!(texts(&report.events).last(), Some(&last));
+}
+
+#[test]
 fn skew_and_a_short_pause_are_mentioned_but_are_no_incident() {
     let mut node = Node::start("a", 0, "boot");
     node.run(MINUTE).suffer(Condition::ClockSkew { member: "b".to_owned() }, HOUR);
