@@ -30,7 +30,7 @@ impl CheckReport {
         let findings = [
             (
                 &self.differing_indexes,
-                "these indexes do not match their rows, so queries may miss rows; unless an application computes them with its own functions, run REINDEX on the source database, and run REINDEX after a restore",
+                "these indexes do not match their rows, so queries may miss rows; unless an application computes them with its own functions, run REINDEX on the source database, once any upgrade of it is complete, and run REINDEX after a restore",
             ),
             (
                 &self.unchecked_tables,

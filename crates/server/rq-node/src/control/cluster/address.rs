@@ -35,7 +35,8 @@ use crate::{
 
 /// The interval between checks of this node's membership entry, plus a random jitter of up to half as much.
 const CHECK_INTERVAL: Duration = Duration::from_secs(4);
-/// The interval while the entry has another SQLite version: readiness and writes may wait for the update.
+/// The interval while the entry has another SQLite version or other apply rules. Readiness, writes
+/// and the end of an upgrade may wait for the update.
 const URGENT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs the checks until the node stops.
@@ -43,7 +44,8 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     loop {
         let Some(node) = membership.upgrade() else { return };
         let announced = node.replication.consensus.sqlite_of(node.base.identity.raft_id);
-        let is_urgent = announced.is_some_and(|version| version != node.base.environment.sqlite());
+        let is_urgent = announced.is_some_and(|version| version != node.base.environment.sqlite())
+            || node.own_entry().is_some_and(|own| own.peer.rules != node.own_peer().rules);
         let interval = if is_urgent { URGENT_INTERVAL } else { CHECK_INTERVAL };
         let random = node.base.environment.random_below(interval / 2);
         drop(node);
