@@ -313,6 +313,19 @@ fn a_quiet_node_has_no_incident_until_its_process_is_paused() {
 }
 
 #[test]
+fn a_statement_that_a_migration_has_broken_is_listed_with_its_errors() {
+    let node = Node::start();
+    node.execute(r#"["CREATE TABLE t (note)"]"#);
+    let insert = r#"["INSERT INTO t (note) VALUES (1)"]"#;
+    node.execute(insert);
+    node.execute(r#"["ALTER TABLE t RENAME COLUMN note TO remark"]"#);
+    for _ in 0..2 {
+        node.post("/db/execute", insert);
+    }
+    report_with(&desk_at(&node), &["Statements that failed:", "2 of 3 runs: INSERT INTO t (note)"]);
+}
+
+#[test]
 fn texts_need_the_permission_query_and_are_neither_bundled_nor_kept_after_forget() {
     let mut desk = Desk::new();
     let users = json!([

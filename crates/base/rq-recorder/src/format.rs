@@ -148,19 +148,27 @@ pub(crate) struct Statements {
     /// The number, the runs, the microseconds and the steps of each shape with the most time or runs.
     #[prost(uint64, repeated, tag = "4")]
     pub(crate) usages: Vec<u64>,
+    /// The errors of those shapes, in the same order. Zeros at the end are left out.
+    #[prost(uint64, repeated, tag = "5")]
+    pub(crate) errors: Vec<u64>,
 }
 
 impl Statements {
     pub(crate) fn add_usage(&mut self, number: usize, usage: Usage) {
+        if usage.errors > 0 {
+            self.errors.resize(self.usages.as_chunks::<4>().0.len(), 0);
+            self.errors.push(usage.errors);
+        }
         self.usages.extend([number as u64, usage.runs, usage.time_us, usage.steps]);
     }
 
     /// The usage of each shape by its ID, given the IDs of all shapes that the file has so far.
     pub(crate) fn usages(&self, ids: &[u64]) -> Vec<(u64, Usage)> {
-        let usages =
-            self.usages.as_chunks().0.iter().filter_map(|&[number, runs, time_us, steps]| {
-                Some((*ids.get(usize::try_from(number).ok()?)?, Usage { runs, time_us, steps }))
-            });
+        let errors = self.errors.iter().copied().chain(std::iter::repeat(0));
+        let rows = self.usages.as_chunks().0.iter().zip(errors);
+        let usages = rows.filter_map(|(&[number, runs, time_us, steps], errors)| {
+            Some((*ids.get(usize::try_from(number).ok()?)?, Usage { runs, time_us, steps, errors }))
+        });
         usages.collect()
     }
 }

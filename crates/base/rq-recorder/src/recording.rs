@@ -153,6 +153,8 @@ pub enum GapReason {
     NoStop,
     /// A process that left no records has used the data directory, such as an earlier release.
     Unrecorded,
+    /// The gap follows the time at which a bundle was made.
+    AfterCopy,
     /// Records were dropped, removed or damaged.
     #[serde(other)]
     Lost,
@@ -236,6 +238,9 @@ pub struct Usage {
     /// The VM steps of all runs.
     #[prost(uint64, tag = "3")]
     pub steps: u64,
+    /// The number of runs that have failed.
+    #[prost(uint64, tag = "4")]
+    pub errors: u64,
 }
 
 impl Usage {
@@ -263,6 +268,7 @@ impl Usage {
         self.runs = self.runs.saturating_add(other.runs);
         self.time_us = self.time_us.saturating_add(other.time_us);
         self.steps = self.steps.saturating_add(other.steps);
+        self.errors = self.errors.saturating_add(other.errors);
     }
 
     /// The difference between two totals; `None` if they have fallen.
@@ -271,6 +277,7 @@ impl Usage {
             runs: self.runs.checked_sub(earlier.runs)?,
             time_us: self.time_us.checked_sub(earlier.time_us)?,
             steps: self.steps.checked_sub(earlier.steps)?,
+            errors: self.errors.checked_sub(earlier.errors)?,
         })
     }
 }

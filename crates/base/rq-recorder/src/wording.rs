@@ -228,6 +228,7 @@ pub(crate) fn gap(node: &str, reason: GapReason) -> String {
         GapReason::AbruptEnd | GapReason::HostRestart => "it had ended abruptly",
         GapReason::NoStop => "they end without a shutdown",
         GapReason::Unrecorded => "it ran without leaving any, as an earlier release does",
+        GapReason::AfterCopy => "the bundle was made before",
         GapReason::Lost => "they were not written, not readable or removed",
     };
     format!("{node} has no records: {reason}")

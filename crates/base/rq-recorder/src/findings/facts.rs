@@ -71,7 +71,11 @@ fn of_gap(node: &str, gap: &Gap) -> Option<Fact> {
         GapReason::NoStop => {
             (format!("{node} ended abruptly, unless it is still running"), gap.period)
         }
-        GapReason::BeforeRecords | GapReason::Stopped | GapReason::Unrecorded | GapReason::Lost => {
+        GapReason::BeforeRecords
+        | GapReason::Stopped
+        | GapReason::Unrecorded
+        | GapReason::AfterCopy
+        | GapReason::Lost => {
             return None;
         }
     };
@@ -171,13 +175,24 @@ pub(super) fn disk_advice(node: &str) -> String {
     format!("check the disk of {node}, and its kernel's log")
 }
 
-/// Whether a node's disk was stalled for most of a period. A statement that was slow then is a victim.
+/// Whether a node's process was paused for most of a period.
+fn is_paused_during(recording: &Recording, period: Period) -> bool {
+    let overlaps = recording.events.iter().filter_map(|timed| {
+        let Event::Pause { duration_ms } = timed.event else { return None };
+        let pause = Period::between(timed.time_ms.saturating_sub(duration_ms), timed.time_ms);
+        Some(pause.overlap_ms(period))
+    });
+    overlaps.fold(0, i64::saturating_add) > period.duration_ms() / 2
+}
+
+/// Whether a node or its disk was stalled for most of a period. A statement that was slow then is a victim.
 fn is_stalled_during(recording: &Recording, period: Period) -> bool {
-    [Condition::DiskStalled, Condition::WriteWaitsForDisk].iter().any(|condition| {
-        let stalls = recording.spans.iter().filter(|span| span.condition == *condition);
-        let overlaps = stalls.map(|span| span.period.overlap_ms(period));
-        overlaps.fold(0, i64::saturating_add) > period.duration_ms() / 2
-    })
+    is_paused_during(recording, period)
+        || [Condition::DiskStalled, Condition::WriteWaitsForDisk].iter().any(|condition| {
+            let stalls = recording.spans.iter().filter(|span| span.condition == *condition);
+            let overlaps = stalls.map(|span| span.period.overlap_ms(period));
+            overlaps.fold(0, i64::saturating_add) > period.duration_ms() / 2
+        })
 }
 
 /// The periods for which other members have missed a member that had announced its shutdown.
@@ -259,6 +274,10 @@ fn of_event(recording: &Recording, timed: &TimedEvent) -> Option<Fact> {
             }
             let line = Line::during(ending_now(*duration_ms), text);
             Fact { minor_ms: Some(*duration_ms), ..Fact::plain(line) }
+        }
+        // To a node that was paused, the holder of the lock looks idle.
+        Event::WritesWaited(wait) if is_paused_during(recording, ending_now(wait.held_ms)) => {
+            return None;
         }
         Event::WritesWaited(wait) => {
             of_wait(recording, ending_now(wait.held_ms), *wait, timed.names.clone())

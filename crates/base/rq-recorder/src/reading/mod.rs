@@ -60,6 +60,7 @@ enum FileEnd {
     Open,
     Torn,
     Continued,
+    Copied,
     Stopped,
 }
 
@@ -121,7 +122,7 @@ impl Reader {
     /// Says that the last file was copied from a running process, so that its end means nothing.
     pub fn end_with_copy(&mut self) {
         if let Some(process) = &mut self.process {
-            process.end = FileEnd::Continued;
+            process.end = FileEnd::Copied;
         }
     }
 
@@ -146,6 +147,7 @@ impl Reader {
                 let reason = match process.end {
                     FileEnd::Stopped => GapReason::Stopped,
                     FileEnd::Open => GapReason::NoStop,
+                    FileEnd::Copied => GapReason::AfterCopy,
                     FileEnd::Torn | FileEnd::Continued => GapReason::Lost,
                 };
                 self.add_downtime(&process, period.until_ms.max(process.time_ms), reason);
@@ -197,7 +199,7 @@ impl Reader {
             Some(previous) => {
                 let reason = match previous.end {
                     FileEnd::Stopped => GapReason::Stopped,
-                    FileEnd::Continued => GapReason::Lost,
+                    FileEnd::Continued | FileEnd::Copied => GapReason::Lost,
                     _ if previous.header.boot_id != header.boot_id => GapReason::HostRestart,
                     // The damage may hide a shutdown.
                     FileEnd::Torn => GapReason::Lost,

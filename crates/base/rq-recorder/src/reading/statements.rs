@@ -10,7 +10,7 @@ use std::{
 use rq_sql::token::tokens;
 
 use crate::{
-    Period, Slowdown, StatementCost, TimedEvent, Usage,
+    Event, Period, SchemaAction, Slowdown, StatementCost, TimedEvent, Usage,
     format::{Shape, Texts},
 };
 
@@ -122,10 +122,12 @@ impl ShapeHistory {
         }
 
         let sql = self.sql.as_deref().unwrap_or_default();
-        let change = changes.iter().rfind(|(applied_ms, change)| {
+        let candidates = changes.iter().filter(|(applied_ms, change)| {
             Some(*applied_ms) >= self.normal_ms
                 && change.names.table.as_deref().is_some_and(|table| mentions(sql, table))
         });
+        // Of the steps of a migration, the last one that has dropped an index is the likely cause.
+        let change = candidates.max_by_key(|(_, change)| drops_index(&change.event));
         let schema_change = change.map(|(_, change)| change.clone());
         self.slowdown = Some(Slowdown { before, after: usage, schema_change, persists: true });
     }
@@ -133,6 +135,10 @@ impl ShapeHistory {
 
 fn is_slower(usage: Usage, before: Usage) -> bool {
     before.steps > 0 && usage.steps_per_run() >= before.steps_per_run() * SLOWDOWN_FACTOR
+}
+
+fn drops_index(event: &Event) -> bool {
+    matches!(event, Event::SchemaChange { action: SchemaAction::Dropped, object_type, .. } if object_type == "index")
 }
 
 fn mentions(sql: &str, table: &str) -> bool {

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     Blocker, Cause, Condition, Ending, Event, GapReason, Line, MemberRecords, Membership, Names,
-    Period, Reader, Report, Wait,
+    Period, Reader, Report, SchemaAction, Wait,
 };
 
 const STOP: Event = Event::Stop { is_failure: false };
@@ -33,7 +33,7 @@ fn a_quiet_night_has_no_incident_and_loses_no_request_between_files() {
 fn a_table_that_one_entry_replaces_does_not_look_lost() {
     let mut node = Node::start("a", 0, "boot");
     node.run(MINUTE);
-    for action in [crate::SchemaAction::Dropped, crate::SchemaAction::Created] {
+    for action in [SchemaAction::Dropped, SchemaAction::Created] {
         let object_type = "table".to_owned();
         node.emit(Event::SchemaChange { index: 7, proposed_ms: MINUTE, action, object_type });
     }
@@ -67,6 +67,29 @@ fn a_schema_change_is_named_only_if_it_concerns_the_statement_and_its_steps_rose
             .map(|it| (it.before.steps_per_run(), it.after.steps_per_run()));
         assert_eq!(rise, (steps == 5000).then_some((100.0, 5000.0)));
     }
+}
+
+#[test]
+fn a_dropped_index_is_named_rather_than_a_later_step_of_its_migration() {
+    let mut node = Node::start("a", 0, "boot");
+    drop_index(node.run(10 * MINUTE), "orders");
+    let event = Event::SchemaChange {
+        index: 5013,
+        proposed_ms: 10 * MINUTE,
+        action: SchemaAction::Altered,
+        object_type: "table".to_owned(),
+    };
+    let table = Some("orders".to_owned());
+    node.journal.add_event(
+        node.uptime_ms,
+        event,
+        Names { object: table.clone(), table, ..Names::default() },
+    );
+    node.steps_per_lookup = 5000;
+    node.run(HOUR).suffer(Condition::OVERLOADED, 5 * MINUTE).run(MINUTE);
+
+    let summary = "a was overloaded, after entry 5012 dropped the index by_customer of orders";
+    assert_eq!(summaries(&report(&[&node])), [summary]);
 }
 
 #[test]
@@ -366,12 +389,21 @@ fn the_run_of_a_release_without_records_is_no_shutdown_and_hides_no_abrupt_end()
 #[test]
 fn a_large_migration_does_not_bury_other_events() {
     let mut node = Node::start("a", 0, "boot");
-    for number in 0..100 {
+    for number in 0..30 {
         drop_index(node.run(SECOND), &format!("t{number}"));
     }
     let report = report(&[node.run(MINUTE)]);
-    let last = "90 more changes of the schema; see rqctl history --schema";
+    let last = "20 more changes of the schema; see rqctl history --schema";
     assert_eq!(texts(&report.events).last(), Some(&last));
+}
+
+#[test]
+fn a_statement_that_waited_for_a_paused_process_is_not_blamed() {
+    let mut node = Node::start("a", 0, "boot");
+    node.run(MINUTE).emit(Event::Pause { duration_ms: 8000 });
+    let report = report(&[node.emit(Event::SlowStatement { duration_ms: 8400 }).run(MINUTE)]);
+    assert_eq!(summaries(&report), ["the process of a did not run for 8.0 s"]);
+    assert!(!format!("{:?}", report.incidents).contains("statement took"), "{report:?}");
 }
 
 #[test]

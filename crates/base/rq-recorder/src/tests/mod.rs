@@ -75,6 +75,7 @@ impl Node {
                 runs: 1,
                 time_us: self.steps_per_lookup,
                 steps: self.steps_per_lookup,
+                errors: 0,
             });
 
             let has_changed = self.journal.set_conditions(self.uptime_ms, self.conditions.clone());

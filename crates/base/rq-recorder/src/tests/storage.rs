@@ -49,7 +49,7 @@ fn a_hung_disk_costs_samples_before_events_and_bounded_memory() {
 fn texts_are_only_in_their_own_files_and_can_be_forgotten() {
     let mut node = Node::start("a", 0, "boot");
     drop_index(node.run(MINUTE), "orders");
-    let usage = Usage { runs: 1, time_us: 1, steps: 0 };
+    let usage = Usage { runs: 1, time_us: 1, steps: 0, errors: 0 };
     node.journal
         .add_statements(MINUTE, &[ShapeTotals { sql: "my secret", has_compiled: false, usage }]);
     let has = |bytes: &[u8], word| String::from_utf8_lossy(bytes).contains(word);
@@ -73,7 +73,7 @@ fn no_definition_is_stored() {
         (r#"SELECT "create", count(*) FROM t"#, r#"SELECT "create", count(*) FROM t"#),
     ] {
         let mut node = Node::start("a", 0, "boot");
-        let usage = Usage { runs: 1, time_us: 1, steps: 0 };
+        let usage = Usage { runs: 1, time_us: 1, steps: 0, errors: 0 };
         node.journal.add_statements(SECOND, &[ShapeTotals { sql, has_compiled: true, usage }]);
         let names = Names { last_statement: Some(sql.to_owned()), ..Names::default() };
         node.journal.add_event(SECOND, Event::SlowStatement { duration_ms: 1 }, names);
@@ -89,7 +89,7 @@ fn the_twenty_costliest_and_the_twenty_most_frequent_shapes_are_kept_and_the_res
     // The shapes with the most time have the fewest runs.
     let texts: Vec<_> = (1..=45).map(|number| format!("SELECT c{number}")).collect();
     let shapes = (1..).zip(&texts).map(|(runs, sql)| {
-        let usage = Usage { runs, time_us: 1000 - runs, steps: 1 };
+        let usage = Usage { runs, time_us: 1000 - runs, steps: 1, errors: 0 };
         ShapeTotals { sql, has_compiled: true, usage }
     });
     let mut node = Node::start("a", 0, "boot");
@@ -159,7 +159,7 @@ fn the_first_format_stays_readable() {
     assert_eq!(recording.series["n"][0], 7.0);
     assert_eq!(recording.spans[0].period, Period::between(1007, 10_000));
     assert_eq!(recording.statements[0].sql.as_deref(), Some("SELECT ?"));
-    assert_eq!(recording.total, Usage { runs: 2, time_us: 3, steps: 4 });
+    assert_eq!(recording.total, Usage { runs: 2, time_us: 3, steps: 4, errors: 0 });
 }
 
 #[test]

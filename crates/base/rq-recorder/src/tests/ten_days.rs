@@ -93,6 +93,7 @@ fn record(id: &str, duration_ms: i64, fault: Option<Period>) -> Vec<FilePair> {
                     runs,
                     time_us: runs * random.u64(50..900),
                     steps: runs * 200,
+                    errors: 0,
                 });
             }
             journal.add_statements(now, &shapes);

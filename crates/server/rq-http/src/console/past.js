@@ -155,7 +155,7 @@ function culprit({ sql, share, slowdown }) {
     make(
       "p",
       {},
-      `One statement took ${Math.round(share * 100)} % of the time: `,
+      `During the overload, one statement took ${Math.round(share * 100)} % of the time: `,
       sql === null ? "its text needs the permission query, or was not stored." : make("code", {}, sql),
     ),
     slowdown === null ? "" : make("p", {}, `A run took ${cost(slowdown.before)}, and then ${cost(slowdown.after)}.`),

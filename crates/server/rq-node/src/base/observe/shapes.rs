@@ -279,6 +279,7 @@ impl Shapes {
                 runs: shape.runs.load(Ordering::Relaxed),
                 time_us: shape.total_ns.load(Ordering::Relaxed) / 1000,
                 steps: shape.steps.load(Ordering::Relaxed),
+                errors: shape.errors.load(Ordering::Relaxed),
             },
         });
         record(&totals.collect::<Vec<_>>());

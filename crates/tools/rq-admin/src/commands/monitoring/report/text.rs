@@ -26,6 +26,7 @@ pub(super) fn render(report: &Report) -> String {
     sections.push(titled("Gaps, in which an incident may be hidden:", lines(&report.gaps)));
     sections.push(titled("Other events:", lines(&report.events)));
     sections.push(titled("Costliest statements:", statements(&report.statements)));
+    sections.push(titled("Statements that failed:", failed_statements(&report.statements)));
     if !report.routine.is_empty() {
         sections.push(vec![format!("Routine: {} succeeded.", report.routine.join(", "))]);
     }
@@ -90,7 +91,10 @@ fn charts(charts: &Charts, period: Period) -> Vec<String> {
         format!(" {:<9} {start}{:>width$}  peak", "", time(period.until_ms)),
         row("requests", &charts.requests, |rate| format!("{rate:.*}/s", usize::from(rate < 10.0))),
         row("p99", &charts.p99, format_seconds),
-        row("failures", &shares, |share| format!("{:.0} %", share * 100.0)),
+        row("5xx", &shares, |share| match share * 100.0 {
+            percent if percent > 0.0 && percent < 1.0 => "<1 %".to_owned(),
+            percent => format!("{percent:.0} %"),
+        }),
     ]
 }
 
@@ -123,7 +127,10 @@ fn incident(incident: &Incident) -> Vec<String> {
         timeline => text.extend(lines(timeline)),
     }
     if let Some(statement) = &incident.statement {
-        text.push(format!("  One statement took {:.0} % of the time:", statement.share * 100.0));
+        text.push(format!(
+            "  During the overload, one statement took {:.0} % of the time:",
+            statement.share * 100.0
+        ));
         text.push(format!("    {}", statement.sql.as_deref().unwrap_or(HIDDEN_STATEMENT)));
         text.extend(costs(statement));
     }
@@ -180,6 +187,17 @@ fn statements(statements: &[StatementCost]) -> Vec<String> {
         }
     }
     text
+}
+
+/// Lists the statements with the most errors. An error of SQL has the status 200, and so makes no incident.
+fn failed_statements(statements: &[StatementCost]) -> Vec<String> {
+    let mut failed: Vec<_> = statements.iter().filter(|it| it.usage.errors > 0).collect();
+    failed.sort_by_key(|statement| std::cmp::Reverse(statement.usage.errors));
+    let line = |StatementCost { sql, usage, .. }: &StatementCost| {
+        let runs = counted(usage.runs, "run");
+        format!("  {} of {runs}: {}", usage.errors, sql.as_deref().unwrap_or(HIDDEN_STATEMENT))
+    };
+    failed.into_iter().take(STATEMENTS_MAX).map(line).collect()
 }
 
 fn steps_per_run(usage: Usage) -> String {
