@@ -73,7 +73,7 @@ fn writes_share_a_request_whatever_their_tables() {
     }
 
     // Only consecutive `INSERT … VALUES` are one write.
-    let ids = desk.ok("rqctl history --limit 6 -o name");
+    let ids = desk.ok("rqctl history --limit 6 -o name 2>/dev/null");
     let positions: Vec<_> = ids.lines().filter_map(|id| Some(id.split_once('.')?.1)).collect();
     assert_eq!(positions, ["6", "5", "4", "3", "2", "1"]);
     let second = ids.lines().nth(4).unwrap();
@@ -179,10 +179,10 @@ fn under_the_rules_of_the_previous_release_a_chain_ends_after_one_write() {
 fn a_production_profile_still_asks_before_a_destructive_write() {
     let (node, desk) = start(&[]);
     desk.ok(&format!("rqctl profile set live --host {} --production", node.http_addr()));
-    let script = inserts(0..3) + "UPDATE t SET v = 'b' WHERE id = 1;\nDELETE FROM t;\n";
+    let script = inserts(0..3) + "UPDATE t SET v = 'b' WHERE id = 1;\nDELETE FROM audit;\n";
     let (code, output, _) = effect(&node, &desk, "--profile live", &script);
     assert!(code != 0 && output.contains("deletes every row"), "{output}");
-    assert_eq!(node.value("SELECT count(*) FROM t"), 3);
+    assert_eq!(node.value("SELECT count(*) FROM audit"), 3);
 }
 
 #[test]
