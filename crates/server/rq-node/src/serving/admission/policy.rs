@@ -7,11 +7,16 @@
 //! 3. While clients give up, the newest ordinary request goes first instead. The oldest belongs to
 //!    a client that is about to give up, so serving it would be wasted work.
 //! 4. A request that has waited longer than those clients did has a patient client, and goes
-//!    before the newest.
+//!    before the newest. If a few of them have waited far longer than most, the newest request
+//!    that has outlasted the majority comes next. Otherwise one timeout of a patient client would
+//!    make its successors wait until they time out too.
 //! 5. A request that keeps its turn waits among the ordinary ones, but no later one passes it.
 //!    Under rule 3 such requests alternate with ordinary ones, so that neither kind starves.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use tokio::time::Instant;
 
@@ -21,6 +26,8 @@ const PREFERRED_WORK_MAX: Duration = Duration::from_millis(150);
 const IMPATIENCE_LIFETIME: Duration = Duration::from_secs(3);
 /// How much longer than an impatient client a patient one must have waited.
 const PATIENCE_MARGIN: Duration = Duration::from_millis(300);
+/// How many of the latest abandoned requests show the patience of the majority.
+const ABANDONED_WAITS_KEPT: usize = 31;
 
 /// How a request is ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +68,8 @@ pub(super) struct Line<T> {
     last_abandoned: Option<Instant>,
     /// The longest recent wait of such a request, and when it ended.
     longest_abandoned_wait: Option<(Duration, Instant)>,
+    /// The waits of the latest such requests, oldest first.
+    abandoned_waits: VecDeque<Duration>,
 }
 
 impl<T> Line<T> {
@@ -75,6 +84,7 @@ impl<T> Line<T> {
             continued_work: Duration::ZERO,
             last_abandoned: None,
             longest_abandoned_wait: None,
+            abandoned_waits: VecDeque::new(),
         }
     }
 
@@ -116,17 +126,24 @@ impl<T> Line<T> {
     fn next_ordinary(&self, now: Instant) -> Option<(&u64, &Waiting<T>)> {
         // Only the requests that arrived before the first one that keeps its turn can go before it.
         let keeping_turn = self.keeping_turn.first_key_value();
-        let mut earlier =
-            self.ordinary.range(..keeping_turn.map_or(u64::MAX, |(ticket, _)| *ticket));
+        let earlier = self.ordinary.range(..keeping_turn.map_or(u64::MAX, |(ticket, _)| *ticket));
         let Some(oldest) = earlier.clone().next() else { return keeping_turn };
 
-        let waited = now - oldest.1.since;
-        if self.patience(now).is_none_or(|patience| waited > patience + PATIENCE_MARGIN) {
-            Some(oldest)
-        } else if keeping_turn.is_some() && !self.is_ordinary_due {
-            keeping_turn
+        let has_outlasted =
+            |waiting: &Waiting<T>, patience| now - waiting.since > patience + PATIENCE_MARGIN;
+        if self.patience(now).is_none_or(|patience| has_outlasted(oldest.1, patience)) {
+            return Some(oldest);
+        }
+        if keeping_turn.is_some() && !self.is_ordinary_due {
+            return keeping_turn;
+        }
+
+        let mut newest_first = earlier.rev();
+        let usual_patience = self.usual_patience();
+        if has_outlasted(oldest.1, usual_patience) {
+            newest_first.find(|(_, waiting)| has_outlasted(waiting, usual_patience))
         } else {
-            earlier.next_back()
+            newest_first.next()
         }
     }
 
@@ -136,6 +153,14 @@ impl<T> Line<T> {
             return None;
         }
         self.longest_abandoned_wait.map(|(wait, _)| wait)
+    }
+
+    /// The longest recent wait before a client gave up, apart from those over twice the median.
+    fn usual_patience(&self) -> Duration {
+        let mut waits = Vec::from(self.abandoned_waits.clone());
+        waits.sort_unstable();
+        let median = waits.get(waits.len() / 2).copied().unwrap_or_default();
+        waits.into_iter().rfind(|wait| *wait <= median * 2).unwrap_or_default()
     }
 
     /// Removes a request that is admitted at this cost.
@@ -188,6 +213,13 @@ impl<T> Line<T> {
         if self.longest_abandoned_wait.is_none_or(is_longest) {
             self.longest_abandoned_wait = Some((wait, now));
         }
+
+        if self.patience(now).is_none() {
+            self.abandoned_waits.clear();
+        } else if self.abandoned_waits.len() == ABANDONED_WAITS_KEPT {
+            self.abandoned_waits.pop_front();
+        }
+        self.abandoned_waits.push_back(wait);
         self.last_abandoned = Some(now);
     }
 }

@@ -145,6 +145,23 @@ fn impatient_clients_get_most_of_the_capacity_and_starve_nobody() {
 }
 
 #[test]
+fn the_timeouts_of_patient_clients_do_not_give_their_turns_to_impatient_ones() {
+    search(|cost, random| {
+        let giving_up_after =
+            |seconds| Client { timeout: Duration::from_secs(seconds), ..patient(cost) };
+        let mut clients = vec![giving_up_after(1); 400];
+        clients.extend([giving_up_after(5); 400]);
+        let outcomes = run(&clients, random);
+
+        let [impatient, patient] = [&outcomes[..400], &outcomes[400..]]
+            .map(|group| group.iter().map(|outcome| outcome.in_time).sum::<u32>());
+        let counts = format!("{impatient} and {patient} of {cost:?}");
+        assert!(cost * (impatient + patient) > RUN_TIME * 4 / 5, "{counts}");
+        assert!(patient > impatient, "{counts}");
+    });
+}
+
+#[test]
 fn patient_clients_are_served_in_their_order() {
     search(|cost, random| {
         for outcome in run(&[patient(cost); 150], random) {
