@@ -65,6 +65,8 @@ pub(super) trait FileServer: fmt::Debug + Send + Sync + 'static {
 /// The purpose for which a file is opened.
 #[derive(Clone, Copy)]
 pub(super) enum Transfer {
+    /// A part of a file. A restore requests many of those at once.
+    RangeDownload,
     Download,
     SmallUpload,
     StreamedUpload,
@@ -260,7 +262,9 @@ impl ObjectStore for FileStore {
     }
 
     async fn get_opts(&self, key: &Key, options: GetOptions) -> Result<GetResult> {
-        let permit = self.server.admit(Transfer::Download).await;
+        let transfer =
+            if options.range.is_some() { Transfer::RangeDownload } else { Transfer::Download };
+        let permit = self.server.admit(transfer).await;
         let mut result = self
             .repeat(|| in_time(&*self.server, 0, self.server.read(key, options.clone())))
             .await?;

@@ -317,18 +317,28 @@ fn explain(key: &Key, error: &SftpError) -> Error {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use futures_util::{FutureExt as _, future::join_all};
     use object_store::ObjectStoreExt as _;
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_session_that_timed_out_is_not_reused() {
+    async fn a_read_does_not_queue_behind_ranges_and_its_session_is_not_reused_after_a_timeout() {
         let client = SshClient::stalled().await;
         let store = FileStore::new(SftpServer {
             requests: Arc::clone(&client),
             large_files: Arc::clone(&client),
         });
-        let error = store.get(&Key::from("backup")).await.unwrap_err();
+        let key = Key::from("backup");
+
+        // These keep their permits, because nothing polls them again.
+        let mut ranges = pin!(join_all((0..16).map(|_| store.get_range(&key, 0..1))));
+        assert!((&mut ranges).now_or_never().is_none());
+
+        let read = tokio::time::timeout(Duration::from_hours(1), store.get(&key));
+        let error = read.await.expect("the read has got a permit").unwrap_err();
         assert!(error.to_string().contains("no response within"), "{error}");
         assert!(!client.is_connected().await);
     }

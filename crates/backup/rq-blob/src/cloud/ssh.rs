@@ -47,8 +47,8 @@ const FAILURE_LIFETIME: Duration = Duration::from_millis(900);
 /// How many of the last lines of `ssh` an error shows.
 const MESSAGE_LINES: usize = 3;
 /// How many files may be open for each kind of [`Transfer`]; some servers allow 20 in all. The limits
-/// are separate, so that long transfers do not hold up the head of an archive.
-const OPEN_FILES_MAX: [usize; 3] = [8, 4, 2];
+/// are separate, so that long transfers hold up neither the head of an archive nor its owner's polls.
+const OPEN_FILES_MAX: [usize; 4] = [8, 6, 4, 2];
 
 /// The arguments of `ssh`, and the use of the connection.
 type ClientKey = (Vec<String>, Traffic);
@@ -87,7 +87,7 @@ pub fn check_ssh_files() -> Result<(), String> {
 pub(super) struct SshClient {
     arguments: Vec<String>,
     state: tokio::sync::Mutex<ConnectionState>,
-    open_files: [Arc<Semaphore>; 3],
+    open_files: [Arc<Semaphore>; 4],
 }
 
 #[derive(Debug, Default)]
