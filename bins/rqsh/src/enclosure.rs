@@ -104,8 +104,18 @@ impl Shell {
         } else {
             return Ok(());
         };
-        if self.can_enclose() {
-            self.begin_enclosure(cause);
+        if !self.may_enclose() {
+            return Ok(());
+        }
+        match self.connection.identify_server() {
+            Some(Server::Rq) => self.begin_enclosure(cause),
+            Some(Server::Rqlite) => {}
+            None => {
+                self.scripts.is_abandoned = true;
+                let message = "this statement must begin a transaction, but no node has responded; \
+                               check the cluster with rqctl status, and run the rest of the script again";
+                return Err(Failure::new(Exit::Unreachable, message));
+            }
         }
         Ok(())
     }
@@ -120,11 +130,11 @@ impl Shell {
         Ok(review.pragma() == Ok(Some(ENFORCE_EXCEPT_DROP)))
     }
 
-    fn can_enclose(&mut self) -> bool {
+    /// Whether the shell may add a transaction, provided that the server is rq.
+    fn may_enclose(&self) -> bool {
         self.scripts.depth > 0
             && self.session.foreign_keys.script != ScriptKnowledge::Unknown
             && !self.options.is_read_only
-            && self.connection.identify_server() == Some(Server::Rq)
     }
 
     fn encloses_drop(&self) -> bool {
@@ -150,7 +160,8 @@ impl Shell {
             && self.session.live().is_none()
             && !self.session.is_one_transaction
             && !self.is_typed()
-            && self.can_enclose()
+            && self.may_enclose()
+            && self.connection.identify_server() == Some(Server::Rq)
     }
 
     /// Begins an enclosure with the statements of the open transaction, which have just failed.

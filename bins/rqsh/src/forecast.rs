@@ -222,7 +222,13 @@ impl Shell {
     ) -> Result<(), Failure> {
         let statements = forecast.items().filter(|item| item.kind == ItemKind::Statement);
         let texts: Vec<_> = statements.map(|item| item.text.as_str()).collect();
-        let review = self.review_ahead(&texts);
+        let (review, mut schema_failure) = match self.review_ahead(&texts) {
+            Ok(review) => (review, None),
+            Err(failure) => (None, Some(failure)),
+        };
+        let changes_cluster = |item: &Item| matches!(item.command(), Some((CommandId::Connect, _)));
+        schema_failure.take_if(|_| forecast.items().any(changes_cluster));
+
         if forecast.items().any(|item| Carryover::needs_tables_without_rowid(&item.text)) {
             self.find_tables_without_rowid();
         }
@@ -264,6 +270,7 @@ impl Shell {
             steps_begun: 0,
             is_complete: extent.is_all_input
                 && !forecast.steps.iter().any(|step| matches!(step, Step::Unknown)),
+            schema_failure,
         };
         Ok(())
     }
@@ -280,13 +287,12 @@ impl Shell {
     }
 
     /// A copy of the review for statements that are read ahead, if they need one.
-    fn review_ahead(&mut self, texts: &[&str]) -> Option<Review> {
+    fn review_ahead(&mut self, texts: &[&str]) -> Result<Option<Review>, Failure> {
         // The statements of an open transaction may change what these do.
         if self.session.transaction.as_ref().is_some_and(|open| !open.statements.is_empty()) {
-            return None;
+            return Ok(None);
         }
-        // If the schema cannot be read, the first write reports that.
-        self.review_for(texts).ok().flatten().cloned()
+        Ok(self.review_for(texts)?.cloned())
     }
 
     /// Reads a file that has several parts to its end, and rewinds it. It may be refused there, or turn out to be a dump.
@@ -309,7 +315,8 @@ impl Shell {
             let statements = part.items.iter().filter(|item| item.kind == ItemKind::Statement);
             let texts: Vec<_> = statements.map(|item| item.text.as_str()).collect();
             if std::mem::take(&mut is_first) {
-                whole = self.review_ahead(&texts);
+                // The plan of the first part reads the schema again, and keeps any failure.
+                whole = self.review_ahead(&texts).ok().flatten();
             }
             whole.take_if(|whole| !whole.may_become_dump() || whole.has_own_pragma());
             whole.iter_mut().for_each(|whole| texts.iter().for_each(|text| whole.add(text)));

@@ -49,6 +49,11 @@ impl Shell {
         if is_decided || is_exempt || !texts.iter().any(|text| needs_review(text)) {
             return Ok(None);
         }
+        if self.options.stops_on_error
+            && let Some(failure) = &self.scripts.plan.schema_failure
+        {
+            return Err(failure.clone());
+        }
 
         let is_typed = self.is_typed();
         let (state, client) = (&mut self.session.foreign_keys, self.connection.client());

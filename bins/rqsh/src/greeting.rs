@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rq_api::{paths, status::Release};
+use rq_api::{headers, paths, status::Release};
 use rq_client::{Client, Effect, Error, Method, Request};
 use rq_terminal::failure::{Exit, Failure};
 
@@ -22,13 +22,20 @@ impl Connection {
         }
     }
 
-    /// Returns the server program, and asks for it if it is not known yet. Returns `None` if no host responds.
+    /// Returns the server program, and asks for it if it is not known yet. Returns `None` if no node responds.
     pub(crate) fn identify_server(&mut self) -> Option<Server> {
-        if self.server.is_none() {
-            // rq names itself in every response, so this needs no permission and no leader.
-            let response = self.wait(self.client().send(Request::get(paths::READYZ))).ok()?;
+        // A node names itself in every response, so this needs no permission and no leader. A proxy
+        // may respond in its place, and may pass on only the paths for SQL.
+        for path in [paths::READYZ, paths::QUERY] {
+            if self.server.is_some() {
+                break;
+            }
+            let response = self.wait(self.client().send(Request::get(path))).ok()?;
             self.release = response.release();
-            self.server = Some(if self.release.is_some() { Server::Rq } else { Server::Rqlite });
+            self.server = match self.release {
+                Some(_) => Some(Server::Rq),
+                None => response.headers().contains_key(headers::VERSION).then_some(Server::Rqlite),
+            };
         }
         self.server
     }

@@ -110,6 +110,9 @@ pub(crate) struct ScriptPlan {
     pub(crate) steps_begun: usize,
     /// Whether the plan covers all that can still run.
     pub(crate) is_complete: bool,
+    /// Why the schema could not be read for the plan. The first write that needs the schema fails
+    /// with this, because the plan may lack a transaction.
+    pub(crate) schema_failure: Option<Failure>,
 }
 
 impl ScriptPlan {

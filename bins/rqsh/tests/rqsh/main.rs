@@ -25,6 +25,9 @@ mod modes;
 /// Inserts that share a request, on servers that fail or are older.
 mod inserts;
 
+/// Scripts that need a transaction, while requests fail.
+mod reloads;
+
 /// The prompt on a terminal.
 mod prompt;
 mod pseudo_terminal;

@@ -60,6 +60,21 @@ impl Server {
         tls: Option<Arc<ServerConfig>>,
         script: impl Fn(&Seen) -> Vec<Step> + Send + Sync + 'static,
     ) -> Self {
+        Self::listen(tls, false, script)
+    }
+
+    /// Like [`Self::start`], but the script also responds to the tools' query of the schema.
+    pub(crate) fn start_with_schema(
+        script: impl Fn(&Seen) -> Vec<Step> + Send + Sync + 'static,
+    ) -> Self {
+        Self::listen(None, true, script)
+    }
+
+    fn listen(
+        tls: Option<Arc<ServerConfig>>,
+        has_schema: bool,
+        script: impl Fn(&Seen) -> Vec<Step> + Send + Sync + 'static,
+    ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let seen = Arc::new(Mutex::new(Vec::new()));
@@ -72,10 +87,10 @@ impl Server {
                 thread::spawn(move || {
                     let stream: TcpStream = stream?;
                     match tls {
-                        None => play(stream, &*script, &seen),
+                        None => play(stream, &*script, has_schema, &seen),
                         Some(tls) => {
                             let connection = ServerConnection::new(tls).unwrap();
-                            play(StreamOwned::new(connection, stream), &*script, &seen)
+                            play(StreamOwned::new(connection, stream), &*script, has_schema, &seen)
                         }
                     }
                 });
@@ -127,6 +142,7 @@ pub(crate) fn http_response(head: &str, body: impl AsRef<[u8]>) -> Vec<Step> {
 fn play(
     stream: impl Read + Write,
     script: &dyn Fn(&Seen) -> Vec<Step>,
+    has_schema: bool,
     log: &Mutex<Vec<Seen>>,
 ) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
@@ -138,8 +154,8 @@ fn play(
         )?;
         return stream.get_mut().flush();
     }
-    // The tools read the schema for its foreign keys before a write. A mock has none.
-    let steps = if seen.body.starts_with(b"[\"/*rq*/PRAGMA schema_version") {
+    // The tools read the schema for its foreign keys before a write. Most mocks have none.
+    let steps = if !has_schema && seen.body.starts_with(b"[\"/*rq*/PRAGMA schema_version") {
         http_response("200 OK", r#"{"results":[]}"#)
     } else {
         log.lock().unwrap().push(seen.clone());
