@@ -20,7 +20,7 @@ const STEPS_MAX: u64 = 500_000;
 const WRITES_MAX: usize = 1024;
 
 /// Each changed row and each freed page counts as this many steps. Deleting takes few steps however
-/// large the rows are, and the change stream holds only so many bytes for one entry.
+/// large the rows are, and the change stream keeps the rows of an entry in memory.
 const STEPS_PER_ROW_OR_PAGE: u64 = 128;
 
 /// The budget that replaces an unlimited one, because steps are counted only against a budget.
@@ -72,6 +72,7 @@ pub(crate) fn run(
         if steps >= STEPS_MAX {
             break;
         }
+        session.changes.renew_limit();
     }
     Ok(whole)
 }

@@ -42,7 +42,8 @@ use crate::{
     statement::prepared::PreparedStatement,
 };
 
-/// The maximum number of bytes of changes recorded for one entry. If an entry has more, none are recorded.
+/// The maximum number of bytes of changes recorded for one entry, or for one write of a chain. If there are more,
+/// none of the entry's changes are recorded.
 const BYTES_MAX: usize = 64 << 20;
 
 /// The error reported for rows that a trigger deleted by truncating their table.
@@ -167,6 +168,11 @@ impl ChangeRecorder {
         self.savepoints.clear();
         self.history().restart(None);
         *self.hook.recorded() = ChangeBuffer::default();
+    }
+
+    /// Gives the next write of a chain a limit of its own. The chain ends before its earlier writes hold much memory.
+    pub(crate) fn renew_limit(&self) {
+        self.hook.recorded().bytes = 0;
     }
 
     /// Returns the recorded changes, or the reason why they are unavailable.
@@ -386,7 +392,7 @@ impl PreUpdateHook {
 #[derive(Debug, Default)]
 struct ChangeBuffer {
     changes: Vec<RowChange>,
-    /// The approximate memory used by all changes, including those that were rolled back.
+    /// The approximate memory used by the changes that count towards the limit, including those that were rolled back.
     bytes: usize,
     /// The reason why the changes are unavailable, if they are.
     loss_reason: Option<&'static str>,

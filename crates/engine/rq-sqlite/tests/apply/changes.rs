@@ -6,7 +6,7 @@ use std::{
 };
 
 use rq_sql::{RowChange, Value};
-use rq_sqlite::{ChangeListener, EntryId, EntryRequest};
+use rq_sqlite::{ChangeListener, EntryId, EntryRequest, Mode};
 
 use crate::harness::{Engine, Item, execute, transaction};
 
@@ -305,4 +305,13 @@ fn altering_a_column_reports_no_copied_rows() {
             "Delete t(id,name,price) 2>0 [2,'b','2.5'] []"
         ]
     );
+}
+
+#[test]
+fn tier2_each_write_of_a_chain_may_have_as_many_changes_as_an_entry() {
+    let fill = "WITH n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 35) \
+                INSERT INTO t (name) SELECT randomblob(1000000) FROM n";
+    let deletions = execute(&["DELETE FROM t WHERE id <= 12", "DELETE FROM t WHERE id > 12"]);
+    let chain = EntryRequest { mode: Mode::Chain { settings: 0 }, ..deletions };
+    assert_eq!(changes(&[TABLE, fill, fill], vec![chain]).len(), 70);
 }
