@@ -326,6 +326,24 @@ fn a_statement_that_a_migration_has_broken_is_listed_with_its_errors() {
 }
 
 #[test]
+fn an_application_with_an_outdated_password_is_reported() {
+    let mut desk = Desk::new();
+    let users = json!([
+        { "username": "*", "perms": ["status", "ready"] },
+        { "username": "monitor", "password": "changed", "perms": ["query"] },
+    ]);
+    fs::write(desk.path("users.json"), users.to_string()).unwrap();
+    let node = Node::builder().flags(["-auth", &desk.name("users.json")]).start();
+    desk.connect(&node);
+
+    let query = Request::get("/db/query?q=SELECT+1").header("Authorization", MONITOR);
+    for _ in 0..12 {
+        assert_eq!(node.request(&query).status, 401);
+    }
+    report_with(&desk, &["refused 12 requests with a wrong user name or password"]);
+}
+
+#[test]
 fn texts_need_the_permission_query_and_are_neither_bundled_nor_kept_after_forget() {
     let mut desk = Desk::new();
     let users = json!([

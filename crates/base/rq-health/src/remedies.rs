@@ -33,7 +33,8 @@ fn for_kind(impairment: &Impairment) -> &'static str {
             "wait for the statement, or end it with rqctl query cancel; rqctl query list shows its ID"
         }
         ImpairmentKind::Overloaded => {
-            "find the costly statement with rqctl top, and add an index or send fewer requests"
+            "find the costly statement with rqctl top, and add an index; if there is none, shorten \
+             the transactions, or send fewer requests"
         }
         ImpairmentKind::LogGrows => "correct the problem that keeps the node from applying entries",
         ImpairmentKind::Diverged => "wait for the repair, and check the node's disk and memory",

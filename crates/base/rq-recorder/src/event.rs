@@ -4,7 +4,7 @@
 //! a default. A reader skips the variants that it does not know.
 
 use rq_health::ImpairmentKind;
-use rq_sql::token::{TokenKind, tokens};
+use rq_sql::token::{Token, TokenKind, tokens};
 use serde::{Deserialize, Serialize};
 
 /// The length at which a statement or a name is cut.
@@ -129,13 +129,15 @@ impl Names {
     }
 }
 
-/// The part of a statement that is stored. `CREATE` and `ALTER` end before the definition begins.
+/// The part of a statement that is stored. `CREATE` and `ALTER` end before the definition begins, and
+/// `PRAGMA` before its argument, which may be a value without quotes.
 pub(crate) fn stored_statement(sql: &str) -> String {
     let sql = shortened(sql);
-    let mut schema_change =
-        tokens(sql).skip_while(|token| !token.is_word("CREATE") && !token.is_word("ALTER"));
-    let definition = schema_change.find(|token| {
+    let is_cut =
+        |token: &Token<'_>| ["CREATE", "ALTER", "PRAGMA"].iter().any(|it| token.is_word(it));
+    let definition = tokens(sql).skip_while(|token| !is_cut(token)).find(|token| {
         token.kind == TokenKind::OpenParenthesis
+            || token.text == "="
             || ["AS", "ADD", "WHEN", "BEGIN"].iter().any(|keyword| token.is_word(keyword))
     });
     match definition.and_then(|token| sql.get(..token.start)) {

@@ -13,6 +13,7 @@ use crate::{
     Condition, Event, Membership, Names, Usage,
     event::stored_statement,
     format::{Header, MICROSECONDS, Record, Sample, Series, Shape, Statements, Texts},
+    recording::FAILING_SHAPES,
     series::{self, Measurement, Requests},
 };
 
@@ -292,13 +293,16 @@ impl Journal {
             return;
         }
 
-        // Keep the shapes that lead by either measure, and add up the others.
+        // Keep the shapes that lead by any measure, and add up the others.
         active.sort_by_key(|(_, usage, _)| Reverse(usage.runs));
-        let frequent: Vec<_> = active.iter().take(TOP_SHAPES).map(|(it, ..)| it.id).collect();
+        let mut notable: Vec<_> = active.iter().take(TOP_SHAPES).map(|(it, ..)| it.id).collect();
+        active.sort_by_key(|(_, usage, _)| Reverse(usage.errors));
+        let failing = active.iter().take(FAILING_SHAPES).filter(|(_, usage, _)| usage.errors > 0);
+        notable.extend(failing.map(|(shape, ..)| shape.id));
         active.sort_by_key(|(_, usage, _)| Reverse(usage.time_us));
         let mut statements = Statements { interval_ms, ..Statements::default() };
         for (rank, (shape, usage, totals)) in active.into_iter().enumerate() {
-            if rank >= TOP_SHAPES && !frequent.contains(&shape.id) {
+            if rank >= TOP_SHAPES && !notable.contains(&shape.id) {
                 statements.others.add(usage);
                 continue;
             }

@@ -1,6 +1,6 @@
 //! The samples, events and statements that a node records, and the report on them. No I/O.
 //!
-//! 1. A node adds what it observes to its [`Journal`], which encodes it as [`format`] describes.
+//! 1. A node adds what it observes to its [`Journal`], which encodes it as [`mod@format`] describes.
 //!    `rq-http` writes those files to the directory `recorder`, and asks [`retention`] which to remove.
 //! 2. A [`Reader`] condenses one node's files into the [`Recording`] of a [`Period`].
 //! 3. [`Report::new`] merges the recordings of all members, and finds the [`Incident`]s by fixed rules.
@@ -47,6 +47,7 @@ pub use findings::{Incident, Line};
 pub use journal::{FilePair, Journal, SAMPLE_INTERVAL_MS, ShapeTotals};
 pub use reading::Reader;
 pub use recording::{
-    Failures, Gap, GapReason, Period, Recording, Slowdown, Span, StatementCost, TimedEvent, Usage,
+    FailedLogins, Failures, Gap, GapReason, Period, Recording, Slowdown, Span, StatementCost,
+    TimedEvent, Usage,
 };
 pub use report::{MemberRecords, Report};

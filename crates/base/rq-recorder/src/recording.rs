@@ -1,13 +1,18 @@
 //! What one node has recorded about a period: the response of `GET /recorder`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, Event, Membership, Names, SAMPLE_INTERVAL_MS};
+use crate::{Condition, Event, Membership, Names, SAMPLE_INTERVAL_MS, wording};
 
 /// The maximum number of points in a series.
 const POINTS_MAX: usize = 360;
+/// How many statement shapes are kept for their errors. A statement that fails takes little time.
+pub(crate) const FAILING_SHAPES: usize = 5;
 
 /// An interval of wall time, which includes both ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,7 +108,9 @@ pub struct Recording {
     pub events: Vec<TimedEvent>,
     /// The minutes in which more than 1 % of the SQL requests got a 5xx status.
     pub failures: Vec<Failures>,
-    /// The statement shapes with the most time.
+    /// The times in which requests had a wrong user name or password.
+    pub failed_logins: Vec<FailedLogins>,
+    /// The statement shapes with the most time, and then those with the most errors.
     pub statements: Vec<StatementCost>,
     /// The usage of all statements.
     pub total: Usage,
@@ -198,6 +205,15 @@ pub struct Failures {
     pub failed: u64,
 }
 
+/// Requests with a wrong user name or password that followed each other closely.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedLogins {
+    /// The samples that contain the requests.
+    pub period: Period,
+    /// The number of those requests.
+    pub count: u64,
+}
+
 /// What the statements of one shape have cost.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StatementCost {
@@ -205,7 +221,7 @@ pub struct StatementCost {
     pub id: String,
     /// The text without values; `None` without the permission `query`, or if it was not stored.
     pub sql: Option<String>,
-    /// The usage in the minutes in which the shape was among the costliest or most frequent.
+    /// The usage in the minutes in which the shape was among the costliest, most frequent or most failing.
     pub usage: Usage,
     /// The shape's share of the time of all statements, from 0 to 1.
     pub share: f64,
@@ -222,6 +238,8 @@ pub struct Slowdown {
     pub after: Usage,
     /// The schema change on one of the statement's tables that preceded the rise.
     pub schema_change: Option<TimedEvent>,
+    /// The number of changes before that one that may just as well be the cause.
+    pub earlier_changes: u64,
     /// Whether the statement was still slow when it was last recorded.
     pub persists: bool,
 }
@@ -241,6 +259,30 @@ pub struct Usage {
     /// The number of runs that have failed.
     #[prost(uint64, tag = "4")]
     pub errors: u64,
+}
+
+impl StatementCost {
+    /// Keeps the `count` statements with the most time, costliest first, and then those with the most errors.
+    pub(crate) fn keep_notable(statements: &mut Vec<Self>, count: usize) {
+        statements.sort_by(|a, b| b.usage.time_us.cmp(&a.usage.time_us).then(a.id.cmp(&b.id)));
+        let mut failing = statements.split_off(count.min(statements.len()));
+        failing.retain(|statement| statement.usage.errors > 0);
+        failing.sort_by_key(|statement| Reverse(statement.usage.errors));
+        statements.extend(failing.into_iter().take(FAILING_SHAPES));
+    }
+}
+
+impl Slowdown {
+    /// Describes the schema change that preceded the rise, if one did.
+    pub fn describe_change(&self) -> Option<String> {
+        let change = wording::event("", self.schema_change.as_ref()?)?;
+        Some(match self.earlier_changes {
+            0 => change,
+            count => {
+                format!("{change}, and {} before it", rq_text::counted(count, "similar change"))
+            }
+        })
+    }
 }
 
 impl Usage {

@@ -1,6 +1,6 @@
 //! The merged records of all members: the response of `GET /recorder?members`.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ pub struct Report {
     pub events: Vec<Line>,
     /// The tasks that succeeded, such as "2 backups".
     pub routine: Vec<String>,
-    /// The statement shapes with the most time on all members.
+    /// The statement shapes with the most time on all members, and then those with the most errors.
     pub statements: Vec<StatementCost>,
     /// The charts.
     pub charts: Charts,
@@ -147,8 +147,7 @@ fn costliest_statements(recordings: &[&Recording]) -> Vec<StatementCost> {
     }
 
     let mut statements: Vec<_> = sums.into_values().collect();
-    statements.sort_by_key(|statement| Reverse(statement.usage.time_us));
-    statements.truncate(STATEMENTS_MAX);
+    StatementCost::keep_notable(&mut statements, STATEMENTS_MAX);
     for statement in &mut statements {
         statement.share = statement.usage.share_of(total);
     }

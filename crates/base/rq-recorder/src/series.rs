@@ -11,6 +11,8 @@ pub const DATABASE_BYTES: &str = "rq_database_size_bytes";
 pub(crate) const WAL_BYTES: &str = "rq_wal_bytes";
 /// The index of the last applied entry.
 pub(crate) const APPLIED_INDEX: &str = "rq_raft_applied_index";
+/// The requests with a wrong user name or password.
+pub(crate) const FAILED_LOGINS: &str = "rq_http_failed_logins_total";
 
 /// The endpoints that run SQL. Health checks are not among them.
 const SQL_ENDPOINTS: [&str; 5] = ["execute", "query", "request", "hrana", "mount"];

@@ -6,8 +6,8 @@ use rq_health::ImpairmentKind;
 
 use super::{Fact, Line, Rank};
 use crate::{
-    Blocker, Condition, Event, Failures, Gap, GapReason, Names, Period, Recording, Span,
-    TimedEvent, Wait, wording,
+    Blocker, Condition, Event, FailedLogins, Failures, Gap, GapReason, Names, Period, Recording,
+    Span, TimedEvent, Wait, wording,
 };
 
 /// Writes that have waited for longer than this make an incident, and so does such a pause of a process.
@@ -20,6 +20,8 @@ const OUTAGE_MS: i64 = 15_000;
 const RESTART_MARGIN_MS: i64 = 60_000;
 /// A condition that a node notices within this time of a start may result from that start.
 const START_MARGIN_MS: i64 = 10_000;
+/// Fewer failed logins in a row are taken for typing errors.
+const FAILED_LOGINS_MIN: u64 = 10;
 /// In these gaps, a member may have been restarted for its upgrade to a release with a recorder.
 const UPGRADE_GAPS: &[GapReason] = &[GapReason::BeforeRecords, GapReason::Unrecorded];
 pub(super) const FREE_SPACE_ADVICE: &str = "free disk space: rqctl runbook full-disk";
@@ -33,6 +35,7 @@ pub(super) fn of(recordings: &[&Recording]) -> Vec<Fact> {
         facts
             .extend(recording.spans.iter().filter_map(|span| of_span(recording, span, recordings)));
         facts.extend(recording.failures.iter().map(|failures| of_failures(node, failures)));
+        facts.extend(recording.failed_logins.iter().filter_map(|it| of_failed_logins(node, it)));
     }
 
     // Every member records the same changes of the schema and of the membership.
@@ -165,7 +168,9 @@ fn of_impairment(node: &str, kind: ImpairmentKind) -> Option<(Rank, String)> {
         }
         ImpairmentKind::Overloaded => (
             Rank::Overload,
-            "make the costliest statement cheaper, or send fewer requests".to_owned(),
+            "make the costliest statements cheaper; if they are cheap, shorten the transactions, \
+             or send fewer requests"
+                .to_owned(),
         ),
         _ => (Rank::Impairment, format!("run rqctl status, and read the log of {node}")),
     })
@@ -246,6 +251,15 @@ fn of_failures(node: &str, failures: &Failures) -> Fact {
     let text = format!("{failed} of {} to {node} failed", rq_text::counted(requests, "request"));
     let advice = format!("read the errors in the clients' logs, and the log of {node}");
     Fact::trouble(Line::during(*period, text), Rank::FailedRequests, advice)
+}
+
+/// Failed logins make no incident, because anyone who can reach a node can cause them.
+fn of_failed_logins(node: &str, logins: &FailedLogins) -> Option<Fact> {
+    let FailedLogins { period, count } = *logins;
+    let text = format!("{node} refused {count} requests with a wrong user name or password");
+    let details = vec![format!("the log of {node} names the users")];
+    (count >= FAILED_LOGINS_MIN)
+        .then(|| Fact::plain(Line { details, ..Line::during(period, text) }))
 }
 
 fn of_event(recording: &Recording, timed: &TimedEvent) -> Option<Fact> {

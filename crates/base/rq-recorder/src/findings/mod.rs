@@ -11,7 +11,7 @@ use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Period, Recording, StatementCost, wording};
+use crate::{Period, Recording, Slowdown, StatementCost, wording};
 
 /// Trouble within this time of other trouble belongs to the same incident.
 const JOIN_MS: i64 = 120_000;
@@ -174,11 +174,15 @@ fn incident(period: Period, mut facts: Vec<Fact>) -> Option<Incident> {
     let first = troubles.iter().find(|trouble| trouble.rank == rank)?;
     let mut summary = summarize(troubles.iter().filter(|trouble| trouble.rank == rank));
     let mut advice = first.advice.clone();
-    if let Some(line) = schema_line {
-        if rank == Rank::Overload {
-            summary = format!("{summary}, after {}", line.text);
+    if rank == Rank::Overload {
+        if let Some(change) = slowdown.and_then(Slowdown::describe_change) {
+            summary = format!("{summary}, after {change}");
             "see that change with rqctl history --schema".clone_into(&mut advice);
+        } else if statement.is_some() {
+            "make that statement cheaper, or send it less often".clone_into(&mut advice);
         }
+    }
+    if let Some(line) = schema_line {
         facts.retain(|fact| fact.line.text != line.text);
         facts.push(Fact::plain(line));
     }

@@ -157,8 +157,7 @@ impl Reader {
         let Self { mut recording, points, histories, costs, overload_costs, .. } = self;
         for (position, costs) in overload_costs {
             if let Some(span) = recording.spans.get_mut(position) {
-                span.statement = costs.ranked(&histories, 1).pop();
-                span.statement.take_if(|statement| statement.share < 1.0 / 3.0);
+                span.statement = costs.culprit(&histories);
             }
         }
         recording.spans.retain(|span| span.period.overlaps(period));
@@ -366,7 +365,7 @@ impl Reader {
         // An interval that only touches a period has no statement of that period.
         let interior = interval.widened(-1);
         if interior.overlaps(self.recording.period) {
-            self.costs.add(&usages, statements.others);
+            self.costs.add(&usages, statements.others, interval);
         }
 
         // An overload is noticed after a second or two, and then ends an interval of ordinary work.
@@ -376,7 +375,11 @@ impl Reader {
             && span.period.overlaps(Period::between(interior.since_ms, middle_ms))
             && span.period.overlaps(self.recording.period)
         {
-            self.overload_costs.entry(position).or_default().add(&usages, statements.others);
+            self.overload_costs.entry(position).or_default().add(
+                &usages,
+                statements.others,
+                interval,
+            );
         }
     }
 }

@@ -3,14 +3,16 @@
 use std::collections::HashMap;
 
 use crate::{
-    Failures, Period, Recording,
+    FailedLogins, Failures, Period, Recording,
     format::{Sample, Values},
-    series::{Requests, is_charted},
+    series::{FAILED_LOGINS, Requests, is_charted},
 };
 
 const MINUTE_MS: i64 = 60_000;
 /// A request for a period that ends now takes its own sample, at most this much later.
 const REQUEST_DELAY_MS: i64 = 3000;
+/// Failed logins within this time of each other are counted together.
+const LOGIN_JOIN_MS: i64 = 5 * MINUTE_MS;
 /// The maximum number of series in a recording.
 const SERIES_MAX: usize = 4000;
 
@@ -25,6 +27,7 @@ pub(super) struct Points {
     /// The current minute since 1970, and its requests.
     minute: (i64, Failures),
     failures: Vec<Failures>,
+    failed_logins: Vec<FailedLogins>,
 }
 
 /// The state of decoding the samples of one file.
@@ -54,6 +57,7 @@ impl Points {
             rows: Vec::new(),
             minute: (0, Failures::default()),
             failures: Vec::new(),
+            failed_logins: Vec::new(),
         }
     }
 
@@ -96,6 +100,9 @@ impl Points {
             if usage.requests == Some(Requests::Failed) {
                 counts.failed = counts.failed.saturating_add(increase.unsigned_abs());
             }
+            if increase > 0 && series.name == FAILED_LOGINS {
+                self.count_failed_logins(period, increase.unsigned_abs());
+            }
         }
         self.count_requests(counts);
 
@@ -116,6 +123,7 @@ impl Points {
     pub(super) fn finish(mut self, recording: &mut Recording) {
         self.end_minute();
         recording.failures = self.failures;
+        recording.failed_logins = self.failed_logins;
         recording.seconds = self.seconds;
         for (name, position) in self.positions {
             let row = self.rows.get_mut(position).map(std::mem::take).unwrap_or_default();
@@ -148,6 +156,16 @@ impl Points {
 
     fn cell(&mut self, row: Option<usize>, point: usize) -> Option<&mut f64> {
         self.rows.get_mut(row?)?.get_mut(point)
+    }
+
+    fn count_failed_logins(&mut self, period: Period, count: u64) {
+        match self.failed_logins.last_mut() {
+            Some(last) if last.period.widened(LOGIN_JOIN_MS).overlaps(period) => {
+                last.period = last.period.joined(period);
+                last.count = last.count.saturating_add(count);
+            }
+            _ => self.failed_logins.push(FailedLogins { period, count }),
+        }
     }
 
     /// Adds the requests of a sample to those of its minute.

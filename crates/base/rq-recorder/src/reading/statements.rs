@@ -2,10 +2,7 @@
 //!
 //! Under overload the time of every statement rises, but only the steps of the culprit do.
 
-use std::{
-    cmp::Reverse,
-    collections::{HashMap, VecDeque},
-};
+use std::collections::{HashMap, VecDeque};
 
 use rq_sql::token::tokens;
 
@@ -16,6 +13,8 @@ use crate::{
 
 /// The factor by which the steps per run rise in a slowdown.
 const SLOWDOWN_FACTOR: f64 = 10.0;
+/// The share of an overload's duration for which a statement must have run to be named.
+const CULPRIT_BUSY_SHARE: f64 = 0.1;
 /// How many of the latest schema changes are remembered.
 const SCHEMA_CHANGES_MAX: usize = 1000;
 
@@ -24,22 +23,31 @@ const SCHEMA_CHANGES_MAX: usize = 1000;
 pub(super) struct Costs {
     shapes: HashMap<u64, Usage>,
     pub(super) total: Usage,
+    /// The length of the intervals.
+    duration_ms: i64,
 }
 
 impl Costs {
-    pub(super) fn add(&mut self, usages: &[(u64, Usage)], others: Usage) {
+    pub(super) fn add(&mut self, usages: &[(u64, Usage)], others: Usage, interval: Period) {
         for (id, usage) in usages {
             self.shapes.entry(*id).or_default().add(*usage);
             self.total.add(*usage);
         }
         self.total.add(others);
+        self.duration_ms = self.duration_ms.saturating_add(interval.duration_ms());
     }
 
-    /// The shapes with the most time, costliest first.
-    pub(super) fn ranked(&self, histories: &ShapeHistories, count: usize) -> Vec<StatementCost> {
-        let mut shapes: Vec<_> = self.shapes.iter().collect();
-        shapes.sort_by_key(|(id, usage)| (Reverse(usage.time_us), **id));
+    /// The statement that explains an overload in these intervals, if one does.
+    ///
+    /// While transactions wait for each other, even the costliest statement hardly runs.
+    pub(super) fn culprit(&self, histories: &ShapeHistories) -> Option<StatementCost> {
+        let costliest = self.ranked(histories, 1).into_iter().next()?;
+        let busy_share = costliest.usage.seconds() * 1000.0 / self.duration_ms as f64;
+        (costliest.share >= 1.0 / 3.0 && busy_share >= CULPRIT_BUSY_SHARE).then_some(costliest)
+    }
 
+    /// The `count` shapes with the most time, costliest first, and then those with the most errors.
+    pub(super) fn ranked(&self, histories: &ShapeHistories, count: usize) -> Vec<StatementCost> {
         let describe = |(id, usage): (&u64, &Usage)| {
             let history = histories.shapes.get(id);
             // The slowdown may lie outside these intervals.
@@ -53,7 +61,9 @@ impl Costs {
                 slowdown,
             }
         };
-        shapes.into_iter().take(count).map(describe).collect()
+        let mut statements = self.shapes.iter().map(describe).collect();
+        StatementCost::keep_notable(&mut statements, count);
+        statements
     }
 }
 
@@ -126,10 +136,19 @@ impl ShapeHistory {
             Some(*applied_ms) >= self.normal_ms
                 && change.names.table.as_deref().is_some_and(|table| mentions(sql, table))
         });
-        // Of the steps of a migration, the last one that has dropped an index is the likely cause.
-        let change = candidates.max_by_key(|(_, change)| drops_index(&change.event));
-        let schema_change = change.map(|(_, change)| change.clone());
-        self.slowdown = Some(Slowdown { before, after: usage, schema_change, persists: true });
+        let mut candidates: Vec<_> = candidates.map(|(_, change)| change).collect();
+
+        // Of the steps of a migration, those that have dropped an index are the likely cause.
+        if candidates.iter().any(|change| drops_index(&change.event)) {
+            candidates.retain(|change| drops_index(&change.event));
+        }
+        self.slowdown = Some(Slowdown {
+            before,
+            after: usage,
+            schema_change: candidates.pop().cloned(),
+            earlier_changes: candidates.len() as u64,
+            persists: true,
+        });
     }
 }
 

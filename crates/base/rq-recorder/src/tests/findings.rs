@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     Blocker, Cause, Condition, Ending, Event, GapReason, Line, MemberRecords, Membership, Names,
-    Period, Reader, Report, SchemaAction, Wait,
+    Period, Reader, Report, SchemaAction, ShapeTotals, Usage, Wait,
 };
 
 const STOP: Event = Event::Stop { is_failure: false };
@@ -50,7 +50,7 @@ fn a_schema_change_is_named_only_if_it_concerns_the_statement_and_its_steps_rose
     {
         let mut node = Node::start("a", 0, "boot");
         drop_index(node.run(10 * MINUTE), table);
-        node.steps_per_lookup = steps;
+        (node.steps_per_lookup, node.microseconds_per_step) = (steps, 1_000_000 / steps);
         node.run(HOUR).suffer(Condition::OVERLOADED, 5 * MINUTE).run(MINUTE);
 
         let report = report(&[&node]);
@@ -85,11 +85,54 @@ fn a_dropped_index_is_named_rather_than_a_later_step_of_its_migration() {
         event,
         Names { object: table.clone(), table, ..Names::default() },
     );
-    node.steps_per_lookup = 5000;
+    (node.steps_per_lookup, node.microseconds_per_step) = (5000, 200);
     node.run(HOUR).suffer(Condition::OVERLOADED, 5 * MINUTE).run(MINUTE);
 
     let summary = "a was overloaded, after entry 5012 dropped the index by_customer of orders";
     assert_eq!(summaries(&report(&[&node])), [summary]);
+}
+
+#[test]
+fn none_of_several_dropped_indexes_is_blamed_alone() {
+    let mut node = Node::start("a", 0, "boot");
+    drop_index(node.run(10 * MINUTE), "orders");
+    drop_index(&mut node, "orders");
+    (node.steps_per_lookup, node.microseconds_per_step) = (5000, 200);
+    node.run(HOUR).suffer(Condition::OVERLOADED, 5 * MINUTE).run(MINUTE);
+
+    let summary = &report(&[&node]).incidents[0].summary;
+    assert!(summary.ends_with("of orders, and 1 similar change before it"), "{summary}");
+}
+
+#[test]
+fn a_statement_that_has_hardly_run_is_not_blamed_for_an_overload() {
+    let mut node = Node::start("a", 0, "boot");
+    node.run(HOUR).suffer(Condition::OVERLOADED, 5 * MINUTE).run(MINUTE);
+
+    let incident = &report(&[&node]).incidents[0];
+    assert_eq!(incident.statement, None);
+    assert!(incident.advice.contains("shorten the transactions"), "{}", incident.advice);
+}
+
+#[test]
+fn a_statement_that_fails_at_once_is_listed_beside_many_costly_ones() {
+    let texts: Vec<_> = (0..100).map(|table| format!("SELECT a FROM t{table}")).collect();
+    let shape = |sql, usage| ShapeTotals { sql, has_compiled: true, usage };
+    let costly = Usage { runs: 50, time_us: 9000, steps: 900, errors: 0 };
+    let failing = Usage { runs: 3, time_us: 1, steps: 0, errors: 3 };
+
+    // Each interval has other costly statements, so that every list of statements overflows.
+    let mut node = Node::start("a", 0, "boot");
+    for texts in texts.chunks(25) {
+        let mut shapes: Vec<_> = texts.iter().map(|sql| shape(sql, costly)).collect();
+        shapes.push(shape("INSERT INTO t0 (note) VALUES (?)", failing));
+        node.run(30 * SECOND);
+        node.journal.add_statements(node.uptime_ms, &shapes);
+    }
+
+    let statements = report(&[&node]).statements;
+    let last = statements.last().unwrap();
+    assert_eq!(last.sql.as_deref(), Some("INSERT INTO t0 (note) VALUES (?)"), "{statements:?}");
 }
 
 #[test]
@@ -271,7 +314,7 @@ fn a_start_before_an_incident_is_not_in_its_timeline() {
 fn a_statement_that_waits_for_a_stalled_disk_is_not_blamed() {
     for (stall_ms, is_blamed) in [(20 * SECOND, false), (2 * SECOND, true)] {
         let mut node = Node::start("a", 0, "boot");
-        node.run(10 * MINUTE);
+        node.run(10 * MINUTE).microseconds_per_step = 10_000;
         let slow_entry = Condition::Impaired { kind: ImpairmentKind::SlowEntry };
         node.conditions = vec![(slow_entry, 0), (Condition::OVERLOADED, 0)];
         node.run(22 * SECOND - stall_ms).suffer(Condition::WriteWaitsForDisk, stall_ms);
@@ -316,6 +359,7 @@ fn a_condition_is_dated_when_it_began() {
 #[test]
 fn the_work_before_an_overload_does_not_count_as_part_of_it() {
     let mut node = Node::start("a", 0, "boot");
+    node.microseconds_per_step = 10_000;
     node.run(10 * MINUTE + 50 * SECOND).suffer_since(Condition::OVERLOADED, 2000, 3 * SECOND);
     let report = report(&[node.run(MINUTE)]);
     assert!(report.incidents[0].statement.as_ref().unwrap().usage.runs < 10);
@@ -427,4 +471,19 @@ fn a_period_that_ends_now_includes_the_sample_that_its_request_takes() {
         let series = read(&files, Period::between(0, until_ms)).series;
         assert_eq!(series.values().flatten().sum::<f64>(), requests);
     }
+}
+
+#[test]
+fn a_run_of_failed_logins_is_an_event_and_a_typing_error_is_none() {
+    let mut node = Node::start("a", 0, "boot");
+    node.run(10 * MINUTE).failed_logins += 2.0;
+    for pause_ms in [HOUR, MINUTE, MINUTE] {
+        node.run(pause_ms).failed_logins += 100.0;
+    }
+
+    let report = report(&[node.run(MINUTE)]);
+    assert!(report.incidents.is_empty());
+    let [_start, line] = &report.events[..] else { panic!("{:?}", report.events) };
+    assert_eq!(line.text, "a refused 300 requests with a wrong user name or password");
+    assert_eq!((line.time_ms, line.until_ms), (70 * MINUTE, Some(72 * MINUTE + 10 * SECOND)));
 }

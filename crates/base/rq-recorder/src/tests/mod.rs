@@ -6,7 +6,9 @@ mod ten_days;
 
 use crate::{
     Condition, Event, FilePair, Journal, MemberRecords, Names, Period, Reader, Recording, Report,
-    SchemaAction, ShapeTotals, Usage, format::Header, series::Measurement,
+    SchemaAction, ShapeTotals, Usage,
+    format::Header,
+    series::{self, Measurement},
 };
 
 const SECOND: i64 = 1000;
@@ -25,10 +27,12 @@ struct Node {
     uptime_ms: i64,
     served: f64,
     failed: f64,
+    failed_logins: f64,
     lookups: Usage,
     /// What each further second adds.
     failures_per_second: f64,
     steps_per_lookup: u64,
+    microseconds_per_step: u64,
     /// Each condition, with the time for which it has applied when it is noticed.
     conditions: Vec<(Condition, i64)>,
 }
@@ -59,9 +63,11 @@ impl Node {
             uptime_ms: 0,
             served: 0.0,
             failed: 0.0,
+            failed_logins: 0.0,
             lookups: Usage::default(),
             failures_per_second: 0.0,
             steps_per_lookup: 100,
+            microseconds_per_step: 1,
             conditions: Vec::new(),
         }
     }
@@ -73,7 +79,7 @@ impl Node {
             self.failed += self.failures_per_second;
             self.lookups.add(Usage {
                 runs: 1,
-                time_us: self.steps_per_lookup,
+                time_us: self.steps_per_lookup * self.microseconds_per_step,
                 steps: self.steps_per_lookup,
                 errors: 0,
             });
@@ -84,7 +90,9 @@ impl Node {
                 self.journal.add_statements(self.uptime_ms, &[shape]);
             }
             if self.uptime_ms % (10 * SECOND) == 0 {
-                let samples = [requests("2xx", self.served), requests("5xx", self.failed)];
+                let name = series::FAILED_LOGINS.to_owned();
+                let logins = Measurement { name, is_counter: true, value: self.failed_logins };
+                let samples = [requests("2xx", self.served), requests("5xx", self.failed), logins];
                 self.journal.add_sample(self.uptime_ms, &samples);
                 self.write_closed_files();
             }

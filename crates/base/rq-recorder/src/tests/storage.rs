@@ -66,6 +66,8 @@ fn no_definition_is_stored() {
     for (sql, stored) in [
         ("CREATE TABLE patients (diagnosis TEXT)", "CREATE TABLE patients …"),
         ("create table copy as select diagnosis FROM patients", "create table copy …"),
+        ("PRAGMA key = swordfish", "PRAGMA key …"),
+        ("PRAGMA main.table_info(patients)", "PRAGMA main.table_info …"),
         ("CREATE INDEX i ON patients(diagnosis)", "CREATE INDEX i ON patients …"),
         ("SELECT max(a) AS b; CREATE VIEW v AS SELECT a", "SELECT max(a) AS b; CREATE VIEW v …"),
         ("CREATE TRIGGER t DELETE ON u BEGIN SELECT a; END", "CREATE TRIGGER t DELETE ON u …"),

@@ -1,9 +1,7 @@
 //! Lays out a report for a terminal, with all times in the local time zone.
 
 use jiff::{Timestamp, tz::TimeZone};
-use rq_recorder::{
-    Charts, Incident, Line, Period, Report, Slowdown, StatementCost, Usage, wording,
-};
+use rq_recorder::{Charts, Incident, Line, Period, Report, Slowdown, StatementCost, Usage};
 use rq_terminal::report::table;
 use rq_text::counted;
 
@@ -18,7 +16,8 @@ const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█']
 /// How many lines of one list are shown. JSON has all of them.
 const LINES_MAX: usize = 30;
 const STATEMENTS_MAX: usize = 5;
-const HIDDEN_STATEMENT: &str = "(no text: it needs the permission query, or was not stored)";
+const HIDDEN_STATEMENT: &str =
+    "(no text: it never compiled, was not stored, or needs the permission query)";
 
 pub(super) fn render(report: &Report) -> String {
     let mut sections = vec![vec![heading(report)], charts(&report.charts, report.period)];
@@ -179,8 +178,8 @@ fn statements(statements: &[StatementCost]) -> Vec<String> {
     let mut text: Vec<_> = table.lines().map(|line| format!(" {line}")).collect();
 
     for (rank, statement) in (1..).zip(shown) {
-        if let Some(Slowdown { before, after, schema_change, .. }) = &statement.slowdown {
-            let change = schema_change.as_ref().and_then(|change| wording::event("", change));
+        if let Some(slowdown @ Slowdown { before, after, .. }) = &statement.slowdown {
+            let change = slowdown.describe_change();
             let change = change.map(|change| format!(", after {change}")).unwrap_or_default();
             let rise = format!("from {} to {}", steps_per_run(*before), steps_per_run(*after));
             text.push(format!("  The steps per run of statement {rank} rose {rise}{change}."));
