@@ -89,6 +89,15 @@ async fn open(client: &SshClient, key: &Key) -> Result<(MetaData, File)> {
 }
 
 impl SftpServer {
+    /// The connection for a large transfer.
+    ///
+    /// A server such as rclone's may cache directories for each connection, and then one connection
+    /// misses the files of the other. A server with `fsync` works on a file system directly.
+    async fn for_large_file(&self) -> Result<&SshClient> {
+        let is_direct = self.requests.session().await?.support_fsync();
+        Ok(if is_direct { &self.large_files } else { &self.requests })
+    }
+
     /// Reads a directory. Each response has its own timeout, so that a long listing needs no long one.
     async fn read_entries(&self, key: &Key, directory: Dir) -> Result<Vec<DirEntry>> {
         let mut stream = pin!(directory.read_dir());
@@ -119,7 +128,8 @@ impl FileServer for SftpServer {
         let wanted = options.range.as_ref().and_then(|range| range.as_range(size).ok());
         let bytes = wanted.map_or(size, |range| range.end - range.start);
         if !options.head && bytes > SMALL_FILE_BYTES as u64 {
-            (metadata, file) = open(&self.large_files, key).await?;
+            drop(file);
+            (metadata, file) = open(self.for_large_file().await?, key).await?;
         }
 
         let meta = describe(key.clone(), metadata);
@@ -154,7 +164,7 @@ impl FileServer for SftpServer {
         length: Option<usize>,
     ) -> Result<()> {
         let is_small = length.is_some_and(|length| length <= SMALL_FILE_BYTES);
-        let client = if is_small { &self.requests } else { &self.large_files };
+        let client = if is_small { &*self.requests } else { self.for_large_file().await? };
         let writing = run(client, key, |session, path| async move {
             let mut file = session.create(path).await?;
             // Some servers have no permissions.
