@@ -57,7 +57,7 @@ test("the overview follows a cluster through its failures", async (t) => {
   await makeLeader(address, "n2");
   await page.getByText(/leadership moved from n1 to n2 .* because n1 was asked to step down/).waitFor();
   assert.ok((await page.getByRole("figure", { name: "Latency" }).locator(".event").count()) > 0);
-  assert.equal(await page.locator("#role").innerText(), "Follower");
+  await eventually(async () => assert.equal(await page.locator("#role").innerText(), "Follower"));
 
   await nodes[2].kill();
   await agreement(page, host, /^Available, with problems: .* cannot tolerate another failure$/m);
