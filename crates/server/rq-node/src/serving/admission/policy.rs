@@ -6,10 +6,10 @@
 //! 2. Ordinary requests go in the order of their arrival.
 //! 3. While clients give up, the newest ordinary request goes first instead. The oldest belongs to
 //!    a client that is about to give up, so serving it would be wasted work.
-//! 4. A request that has waited longer than those clients did has a patient client, and goes
+//! 4. A request that has waited longer than those clients did has a longer timeout, and goes
 //!    before the newest. If a few of them have waited far longer than most, the newest request
-//!    that has outlasted the majority comes next. Otherwise one timeout of a patient client would
-//!    make its successors wait until they time out too.
+//!    that has outlasted the majority comes next. Otherwise, once one client with a long timeout
+//!    has given up, all such clients would wait until they time out too.
 //! 5. A request that keeps its turn waits among the ordinary ones, but no later one passes it.
 //!    Under rule 3 such requests alternate with ordinary ones, so that neither kind starves.
 
@@ -24,9 +24,9 @@ use tokio::time::Instant;
 const PREFERRED_WORK_MAX: Duration = Duration::from_millis(150);
 /// For how long a client that has given up affects the order.
 const IMPATIENCE_LIFETIME: Duration = Duration::from_secs(3);
-/// How much longer than an impatient client a patient one must have waited.
-const PATIENCE_MARGIN: Duration = Duration::from_millis(300);
-/// How many of the latest abandoned requests show the patience of the majority.
+/// By how much a request must outlast a timeout to show that its own is longer.
+const TIMEOUT_MARGIN: Duration = Duration::from_millis(300);
+/// How many of the latest abandoned requests show the timeout of most clients.
 const ABANDONED_WAITS_KEPT: usize = 31;
 
 /// How a request is ordered.
@@ -130,8 +130,8 @@ impl<T> Line<T> {
         let Some(oldest) = earlier.clone().next() else { return keeping_turn };
 
         let has_outlasted =
-            |waiting: &Waiting<T>, patience| now - waiting.since > patience + PATIENCE_MARGIN;
-        if self.patience(now).is_none_or(|patience| has_outlasted(oldest.1, patience)) {
+            |waiting: &Waiting<T>, timeout| now - waiting.since > timeout + TIMEOUT_MARGIN;
+        if self.longest_timeout(now).is_none_or(|timeout| has_outlasted(oldest.1, timeout)) {
             return Some(oldest);
         }
         if keeping_turn.is_some() && !self.is_ordinary_due {
@@ -139,16 +139,16 @@ impl<T> Line<T> {
         }
 
         let mut newest_first = earlier.rev();
-        let usual_patience = self.usual_patience();
-        if has_outlasted(oldest.1, usual_patience) {
-            newest_first.find(|(_, waiting)| has_outlasted(waiting, usual_patience))
+        let usual_timeout = self.usual_timeout();
+        if has_outlasted(oldest.1, usual_timeout) {
+            newest_first.find(|(_, waiting)| has_outlasted(waiting, usual_timeout))
         } else {
             newest_first.next()
         }
     }
 
     /// How long the clients that are giving up have waited; `None` if none is.
-    fn patience(&self, now: Instant) -> Option<Duration> {
+    fn longest_timeout(&self, now: Instant) -> Option<Duration> {
         if now - self.last_abandoned? >= IMPATIENCE_LIFETIME {
             return None;
         }
@@ -156,7 +156,7 @@ impl<T> Line<T> {
     }
 
     /// The longest recent wait before a client gave up, apart from those over twice the median.
-    fn usual_patience(&self) -> Duration {
+    fn usual_timeout(&self) -> Duration {
         let mut waits = Vec::from(self.abandoned_waits.clone());
         waits.sort_unstable();
         let median = waits.get(waits.len() / 2).copied().unwrap_or_default();
@@ -214,7 +214,7 @@ impl<T> Line<T> {
             self.longest_abandoned_wait = Some((wait, now));
         }
 
-        if self.patience(now).is_none() {
+        if self.longest_timeout(now).is_none() {
             self.abandoned_waits.clear();
         } else if self.abandoned_waits.len() == ABANDONED_WAITS_KEPT {
             self.abandoned_waits.pop_front();
