@@ -221,7 +221,7 @@ pub struct StatementCost {
     pub id: String,
     /// The text without values; `None` without the permission `query`, or if it was not stored.
     pub sql: Option<String>,
-    /// The usage in the minutes in which the shape was among the costliest, most frequent or most failing.
+    /// The usage in the minutes in which the shape was among those with the most time, runs or errors.
     pub usage: Usage,
     /// The shape's share of the time of all statements, from 0 to 1.
     pub share: f64,

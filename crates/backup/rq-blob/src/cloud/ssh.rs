@@ -1,7 +1,7 @@
 //! Runs the system's `ssh` for SFTP, so that the user's configuration, agent and known hosts apply.
 //!
-//! A process has one connection to each server for each kind of [`Traffic`]. `ssh` never prompts, and
-//! never accepts an unknown host key.
+//! A process has at most one connection to each server for each kind of [`Traffic`]. `ssh` never
+//! prompts, and never accepts an unknown host key.
 
 use std::{
     collections::BTreeMap,

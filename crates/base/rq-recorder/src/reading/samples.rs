@@ -1,4 +1,4 @@
-//! Reduces samples to the points of a period, and finds the minutes in which requests failed.
+//! Reduces samples to the points of a period, and finds the times in which requests or logins failed.
 
 use std::collections::HashMap;
 
